@@ -31,19 +31,19 @@ func (c *command) describe(all []described) {
 		if asked && !strings.EqualFold(d.name, c.q.operands[0]) {
 			continue
 		}
-		c.say("%s - %s", d.name, cmp.Or(d.about, noDescription))
+		c.println("%s - %s", d.name, cmp.Or(d.about, noDescription))
 		if !asked {
 			continue
 		}
 		for _, required := range []bool{true, false} {
-			c.say(map[bool]string{true: "  Required Options:", false: "  Optional Options:"}[required])
+			c.println(map[bool]string{true: "  Required Options:", false: "  Optional Options:"}[required])
 			for _, o := range d.options {
 				if o.required == required {
-					c.say("    %s: %s", o.name, cmp.Or(o.about, noDescription))
+					c.println("    %s: %s", o.name, cmp.Or(o.about, noDescription))
 				}
 			}
 		}
-		c.say("")
+		c.println("")
 	}
 }
 

@@ -53,7 +53,7 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 		case record == nil && s.Record != nil:
 			return fmt.Errorf("%s has no record of %s; name another node with -h", c.hostName(), s.Name)
 		case record == nil:
-			c.say("%s has no record: it has never been defined in libvirt.", s.Name)
+			c.println("%s has no record: it has never been defined in libvirt.", s.Name)
 			continue
 		case answer.Result != cluster.Success:
 			c.warn("cannot bring the record of %s up to date: %v: %s", s.Name, answer.Result, answer.Problem)
@@ -68,7 +68,7 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 		err = atomicfile.Replace(file, archive, 0o600)
 	}
 	if err == nil {
-		c.say("Saved version %d of cluster %s and %s to %s.", l.config.Version, l.config.Name, cluster.Plural(len(b.Records), "VM record"), file)
+		c.println("Saved version %d of cluster %s and %s to %s.", l.config.Version, l.config.Name, cluster.Plural(len(b.Records), "VM record"), file)
 	}
 	return err
 }
@@ -152,7 +152,7 @@ func (c *command) restore(ctx context.Context, file string) error {
 			return fmt.Errorf("%s: %w", h.name, err)
 		}
 		if dir != "" {
-			c.say("The previous state of %s is kept there in %s.", h.name, dir)
+			c.println("The previous state of %s is kept there in %s.", h.name, dir)
 		}
 	}
 	for _, h := range hosts {
@@ -169,7 +169,7 @@ func (c *command) restore(ctx context.Context, file string) error {
 	if err := c.install(ctx, nodes, string(b.Config), true); err != nil {
 		return err
 	}
-	c.say("Restored version %d of cluster %s and %s on %s, as of %s.\n"+
+	c.println("Restored version %d of cluster %s and %s on %s, as of %s.\n"+
 		"If a VM's disks have changed since then, as by a snapshot, see ccs(8) before you start it.\nStart the cluster with ccs --startall.",
 		config.Version, config.Name, cluster.Plural(len(b.Records), "VM record"), cluster.Plural(len(nodes), "node"), b.Created.Local().Format(time.DateTime))
 	return nil

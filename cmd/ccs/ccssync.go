@@ -119,7 +119,7 @@ func (c *command) listedNodes(file string, data []byte) ([]string, error) {
 	}
 	for _, f := range faults {
 		if f.Severity != conf.Advice {
-			c.warn("%s: %s", f.Place(), f.Message)
+			c.warn("%s: %s", f.Position(), f.Message)
 		}
 	}
 	var names []string

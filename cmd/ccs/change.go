@@ -20,7 +20,7 @@ import (
 
 // edit modifies a configuration. arg is the argument of the command-line option. The string result is a
 // message to print after the change has been written. Returning an error rejects the change.
-type edit func(q request, root *etree.Element, arg string) (said string, err error)
+type edit func(q request, root *etree.Element, arg string) (output string, err error)
 
 // changes returns the handler for a command-line action that applies e to the configuration.
 func changes(e edit) func(c *command, ctx context.Context, arg string) error {
@@ -41,17 +41,17 @@ func shows(list func(c *command, root *etree.Element)) func(c *command, ctx cont
 // change applies e to the configuration, increments config_version and writes the result.
 func (c *command) change(ctx context.Context, e edit, arg string) error {
 	return c.rewrite(ctx, func(root *etree.Element) (string, error) {
-		said, err := e(c.q, root, arg)
+		output, err := e(c.q, root, arg)
 		if err != nil {
 			return "", err
 		}
-		return said, raise(root)
+		return output, raise(root)
 	})
 }
 
 // rewrite locks and reads the configuration, calls edit, and writes the result. It then prints the
 // message that edit returned.
-func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (said string, err error)) error {
+func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (output string, err error)) error {
 	unlock, err := c.lock(ctx)
 	if err != nil {
 		return err
@@ -62,12 +62,12 @@ func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (s
 		return err
 	}
 	before := asRead.write(root)
-	said, err := edit(root)
+	text, err := edit(root)
 	if err == nil {
 		err = c.store(ctx, before, root)
 	}
-	if err == nil && said != "" {
-		c.say("%s", said)
+	if err == nil && text != "" {
+		c.println("%s", text)
 	}
 	if err == nil {
 		c.noteEdit(before, asRead.write(root))
@@ -196,7 +196,7 @@ func (c *command) check(ctx context.Context, root *etree.Element) error {
 // debug prints the text that is about to be written or sent, if -d is given.
 func (c *command) debug(text string) {
 	if c.q.has("debug") {
-		c.say("%s", text)
+		c.println("%s", text)
 	}
 }
 

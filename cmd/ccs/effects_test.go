@@ -29,7 +29,7 @@ func TestStoppedServicesAreNamed(t *testing.T) {
 		{"nothing is stopped", running, "--sync --activate", nil, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			w := &world{g: &golden{hosts: map[string]*hostCase{"n1": {}, "n2": {}}}, confs: map[string]string{"n1": tc.file, "n2": running}, down: tc.down, inForce: running}
+			w := &world{g: &golden{hosts: map[string]*hostCase{"n1": {}, "n2": {}}}, confs: map[string]string{"n1": tc.file, "n2": running}, down: tc.down, active: running}
 			w.now = cluster.Status{Members: []cluster.Member{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
 				Services: []cluster.Service{{Name: "vm:vm2", State: cluster.Started, Owner: 2}}}
 			var out, stderr bytes.Buffer

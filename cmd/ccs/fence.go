@@ -80,7 +80,7 @@ func (c *command) addFenceInstance(ctx context.Context, device string) error {
 	if err != nil || !unfence {
 		return err
 	}
-	c.say("Note: Automatically adding unfence action... (use --nounfence to prevent this)")
+	c.println("Note: Automatically adding unfence action... (use --nounfence to prevent this)")
 	return c.change(ctx, func(q request, root *etree.Element, _ string) (string, error) {
 		n, err := node(root, q.operands[0])
 		if err != nil {

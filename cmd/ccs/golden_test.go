@@ -113,8 +113,8 @@ func read(t *testing.T, texts map[string]string) *golden {
 	g := &golden{in: map[string]string{}, before: map[string]string{}, after: map[string]string{}, files: map[string]string{}}
 	modes := map[string]string{}
 	for name, text := range texts {
-		folder, rest, _ := strings.Cut(name, "/")
-		switch folder {
+		dir, rest, _ := strings.Cut(name, "/")
+		switch dir {
 		case "args":
 			for line := range strings.Lines(text) {
 				g.args = append(g.args, strings.TrimSuffix(line, "\n"))
@@ -179,8 +179,8 @@ func check(t *testing.T, g *golden) {
 	if diff := cmp.Diff(g.result, got, cmp.AllowUnexported(result{})); diff != "" {
 		t.Errorf("ccs %q differs (-original +ours):\n%s", g.args, diff)
 	}
-	files := folder(t, ".", "")
-	maps.Copy(files, folder(t, home, "~/"))
+	files := readTree(t, ".", "")
+	maps.Copy(files, readTree(t, home, "~/"))
 	if diff := cmp.Diff(g.files, files); diff != "" {
 		t.Errorf("files after ccs %q differ (-original +ours):\n%s", g.args, diff)
 	}
@@ -191,8 +191,8 @@ func check(t *testing.T, g *golden) {
 
 var stamp = regexp.MustCompile(`\d{8}-\d{6}-\d{6}$`)
 
-// folder is what lies below dir: each file's mode, a line break and its text.
-func folder(t *testing.T, dir, prefix string) map[string]string {
+// readTree is what lies below dir: each file's mode, a line break and its text.
+func readTree(t *testing.T, dir, prefix string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
@@ -222,7 +222,7 @@ type world struct {
 	confs   map[string]string
 	down    []string // where no cmand runs
 	refuses error    // what cmand answers to an update
-	inForce string
+	active  string
 	now     cluster.Status
 }
 
@@ -260,7 +260,7 @@ func (h *fakeHost) stage(_ context.Context, text string, _ bool) error {
 	return nil
 }
 
-func (h *fakeHost) place(ctx context.Context, text string) error { return h.stage(ctx, text, false) }
+func (h *fakeHost) install(ctx context.Context, text string) error { return h.stage(ctx, text, false) }
 
 func (h *fakeHost) validate(ctx context.Context, text string) conf.Faults {
 	next, err := conf.Parse("cluster.conf", []byte(text))
@@ -269,7 +269,7 @@ func (h *fakeHost) validate(ctx context.Context, text string) conf.Faults {
 	}
 	p := confcheck.Proposal{Next: next, Status: &h.now}
 	if !slices.Contains(h.down, h.name) {
-		p.Active, _ = conf.Parse("active", []byte(h.inForce))
+		p.Active, _ = conf.Parse("active", []byte(h.active))
 	}
 	findings, effects := confcheck.Remote.Check(ctx, p)
 	return append(findings, effects...)
@@ -293,17 +293,17 @@ func (h *fakeHost) push(_ context.Context, text string) ([]string, error) {
 }
 
 func (h *fakeHost) status(context.Context) (cluster.Status, cluster.VoteTable, error) {
-	if h.inForce == "" {
+	if h.active == "" {
 		return cluster.Status{}, cluster.VoteTable{}, errDown
 	}
 	return h.now, cluster.VoteTable{}, nil
 }
 
-func refusedWith(words string) error {
-	if words == "" {
+func refusedWith(text string) error {
+	if text == "" {
 		return nil
 	}
-	return errors.New(words)
+	return errors.New(text)
 }
 
 func (h *fakeHost) leaveAll(context.Context) error { return errDown }

@@ -83,11 +83,11 @@ func (c *command) noteIgnoredOptions(asked []action) {
 
 // notePower returns a function that says what --start or --stop has done to a host, once it has succeeded.
 func (c *command) notePower(ctx context.Context, h host, start bool) func() {
-	words := map[bool]string{true: "running", false: "stopped"}
+	labels := map[bool]string{true: "running", false: "stopped"}
 	if c.terminal && mayRun(ctx, h) == start {
-		return func() { c.hint("cmand was already %s on %s.", words[start], c.hostName()) }
+		return func() { c.hint("cmand was already %s on %s.", labels[start], c.hostName()) }
 	}
-	return func() { c.hint("cmand is now %s on %s.", words[start], c.hostName()) }
+	return func() { c.hint("cmand is now %s on %s.", labels[start], c.hostName()) }
 }
 
 // noteEdit says what an edit has changed, unless the effects of its activation say that.

@@ -28,8 +28,8 @@ type host interface {
 	// see conf.IsPendingEdit. If `everywhere` is true, stage records that all other nodes receive the same
 	// edit.
 	stage(ctx context.Context, text string, everywhere bool) error
-	// place writes the host's cluster.conf as the configuration for the next start of the cluster.
-	place(ctx context.Context, text string) error
+	// install writes the host's cluster.conf as the configuration for the next start of the cluster.
+	install(ctx context.Context, text string) error
 	// validate asks the host's cmand to check the configuration text, and returns the problems found. If
 	// cmand is not running, validate runs only the checks that need nothing but the text.
 	validate(ctx context.Context, text string) conf.Faults
@@ -113,11 +113,11 @@ if [ -z "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f" | cut -d" " -f1) && [ "$n
 
 func (m *shellHost) write(ctx context.Context, text, mark string) error {
 	names := fmt.Sprintf("n=%d; w=%s; l=%s; f=%s; e=%s; r=%s; ", len(text), m.was, *m.lastRead, ssh.Quote(m.conf), ssh.Quote(conf.PendingEditFile(m.conf)), ssh.Quote(conf.ReplacedEditFile(m.conf)))
-	said, err := m.script(ctx, names+written+mark+`; mv -f "$t" "$f"; sync "$(dirname "$f")"`, text)
+	output, err := m.script(ctx, names+written+mark+`; mv -f "$t" "$f"; sync "$(dirname "$f")"`, text)
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", m.conf, err)
 	}
-	if said != "" {
+	if output != "" {
 		fmt.Fprintf(os.Stderr, "warning: %s had an edit that was never activated; it is saved there as %s\n", m.name, conf.ReplacedEditFile(m.conf))
 	}
 	if m.was != "" {
@@ -134,14 +134,14 @@ func (m *shellHost) stage(ctx context.Context, text string, everywhere bool) err
 	return m.write(ctx, text, `echo "${sum%% *}`+word+`" >"$e"`)
 }
 
-func (m *shellHost) place(ctx context.Context, text string) error {
+func (m *shellHost) install(ctx context.Context, text string) error {
 	return m.write(ctx, text, `rm -f "$e"`)
 }
 
 // refused is the error for an update that cmand did not activate.
-type refused struct{ words string }
+type refused struct{ text string }
 
-func (r *refused) Error() string { return r.words }
+func (r *refused) Error() string { return r.text }
 
 func (m *shellHost) push(ctx context.Context, text string) ([]string, error) {
 	st, err := m.client.Status(ctx)

@@ -124,7 +124,7 @@ func TestHosts(t *testing.T) {
 				mode   fs.FileMode
 			}{
 				{edit, "<cluster>\n\t$HOME `x` é\n</cluster>", true, 0o640},
-				{m.place, "<cluster/>\n", false, 0o600},
+				{m.install, "<cluster/>\n", false, 0o600},
 				{edit, "", true, 0o600},
 			} {
 				if err := step.write(ctx, step.text); err != nil {
@@ -189,7 +189,7 @@ func TestHosts(t *testing.T) {
 			cut.shell = func(ctx context.Context, script, stdin string) (string, error) {
 				return m.shell(ctx, script, stdin[:4])
 			}
-			if err := cut.place(ctx, "<cluster/>"); err == nil {
+			if err := cut.install(ctx, "<cluster/>"); err == nil {
 				t.Error("half a file is written")
 			}
 			written("", true, 0o600)

@@ -34,7 +34,7 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	}
 	if m, err := l.state.FindNode(n.Name); err == nil {
 		if n.Name = m.Name; m.Online {
-			c.say("No change: %s is already a member.", m.Name)
+			c.println("No change: %s is already a member.", m.Name)
 			return nil
 		}
 	}
@@ -49,13 +49,13 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	ctx = context.WithoutCancel(ctx)
 	wasPair := l.config.TwoNode
 	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) }, nil)
-	c.sayIf(err == nil && changed && wasPair, "Three nodes need neither two_node nor a fence delay, so the update removes them.")
-	c.sayIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
+	c.printIf(err == nil && changed && wasPair, "Three nodes need neither two_node nor a fence delay, so the update removes them.")
+	c.printIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
 	if err != nil || c.q.has("dry-run") {
 		return err
 	}
 	source := l.state.NodeName(l.state.Local, "")
-	err = p.hosts[n.Name].place(ctx, string(l.text))
+	err = p.hosts[n.Name].install(ctx, string(l.text))
 	if err == nil {
 		err = c.shareKey(ctx, []string{source, n.Name}, string(l.text))
 	}
@@ -68,9 +68,9 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	if err != nil {
 		return fmt.Errorf("%w\n%s is in cluster.conf, and its vote is missing; repeat this command, or run ccs --retirenode %[2]s", err, n.Name)
 	}
-	c.say("%s has joined the cluster.", n.Name)
+	c.println("%s has joined the cluster.", n.Name)
 	if len(l.config.Domains) > 0 {
-		c.say("It is in no failover domain; add it with ccs --addfailoverdomainnode.")
+		c.println("It is in no failover domain; add it with ccs --addfailoverdomainnode.")
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*pr
 	p := c.beginPreflight(ctx, append(members, n.Name))
 	next, err := withNode(l, n)
 	if err == nil && next != nil {
-		_, err = l.rehearse(ctx, next)
+		_, err = l.dryRun(ctx, next)
 	}
 	if err != nil {
 		p.problems = append(p.problems, err.Error())

@@ -9,7 +9,7 @@ import (
 // entry prints one line of a list: a label and the element's attributes
 // (docs/dev/rhcs/ccs.md, "Lists and their order").
 func (c *command) entry(depth int, called string, e *etree.Element, withName bool) {
-	c.say("%s%s: %s", strings.Repeat("  ", depth), called, attrs(e, withName))
+	c.println("%s%s: %s", strings.Repeat("  ", depth), called, attrs(e, withName))
 }
 
 func listNodes(c *command, root *etree.Element) {
@@ -37,9 +37,9 @@ func listFenceInstances(c *command, root *etree.Element) {
 		}
 	}
 	for _, n := range nodes {
-		c.say("%s", get(n, "name"))
+		c.println("%s", get(n, "name"))
 		for _, m := range children(child(n, "fence"), "method") {
-			c.say("  %s", get(m, "name"))
+			c.println("  %s", get(m, "name"))
 			for _, d := range children(m, "device") {
 				c.entry(2, get(d, "name"), d, false)
 			}
@@ -58,7 +58,7 @@ func listDomains(c *command, root *etree.Element) {
 
 func listDomainNames(c *command, root *etree.Element) {
 	for _, d := range children(child(child(root, "rm"), "failoverdomains"), "failoverdomain") {
-		c.say("%s", get(d, "name"))
+		c.println("%s", get(d, "name"))
 	}
 }
 
@@ -77,17 +77,17 @@ func listServices(c *command, root *etree.Element) {
 			show(e, 0)
 		}
 	}
-	var machines []*etree.Element
+	var vms []*etree.Element
 	for _, vm := range below(root, "vm") {
 		if !within(vm, "resources") {
-			machines = append(machines, vm)
+			vms = append(vms, vm)
 		}
 	}
-	if len(machines) == 0 {
+	if len(vms) == 0 {
 		return
 	}
-	c.say("virtual machines:")
-	for _, vm := range machines {
+	c.println("virtual machines:")
+	for _, vm := range vms {
 		c.entry(2, "vm", vm, true)
 	}
 }

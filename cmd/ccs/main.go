@@ -30,7 +30,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	home, _ := os.UserHomeDir() // only -b needs the home directory
-	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.Folder, runDir: filepath.Dir(wire.Socket)}
+	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.AgentDir, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
 		return getopt.Run(&syncHelp, args, stdout, stderr, func(ctx context.Context, args []string) int { return c.runSync(ctx, args[1:]) })
@@ -60,10 +60,10 @@ type command struct {
 // status.
 type refusal struct {
 	status int
-	words  string
+	text   string
 }
 
-func (r *refusal) Error() string { return r.words }
+func (r *refusal) Error() string { return r.text }
 
 // refuse returns a refusal with exit status 1, the most common one.
 func refuse(format string, args ...any) error {
@@ -104,8 +104,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 // exit prints an error, and returns the exit status for it.
 func (c *command) exit(err error) int {
 	if r, ok := errors.AsType[*refusal](err); ok {
-		io.WriteString(c.stdout, r.words)
-		if r.words == usage && r.status != 0 {
+		io.WriteString(c.stdout, r.text)
+		if r.text == usage && r.status != 0 {
 			c.hint("The command line is invalid. ccs --help also lists the options that RHCS lacks.")
 		}
 		return r.status
@@ -117,8 +117,8 @@ func (c *command) exit(err error) int {
 	return 0
 }
 
-// say prints one line.
-func (c *command) say(format string, args ...any) { fmt.Fprintf(c.stdout, format+"\n", args...) }
+// println prints one line.
+func (c *command) println(format string, args ...any) { fmt.Fprintf(c.stdout, format+"\n", args...) }
 
 // warn prints a warning on standard error.
 func (c *command) warn(format string, args ...any) {

@@ -130,7 +130,7 @@ func (c *command) all(ctx context.Context, done string, do func(host) error, fai
 	for i, name := range names {
 		err := cmp.Or(c.hosts[name].err, failure(name, errs[i]))
 		if err == nil {
-			c.say("%s %s", done, name)
+			c.println("%s %s", done, name)
 			continue
 		}
 		failed = true
@@ -162,7 +162,7 @@ func (c *command) status(ctx context.Context, _ string) error {
 	if err != nil {
 		return err
 	}
-	c.say("%s", indented.write(statusTree(st, ring, child(root, "rm"))))
+	c.println("%s", indented.write(statusTree(st, ring, child(root, "rm"))))
 	return nil
 }
 

@@ -156,7 +156,7 @@ func (p *preflight) checkPort(ctx context.Context, addresses map[string]netip.Ad
 		for _, text := range a.Problems {
 			p.add(names[i], "%s", text)
 		}
-		for _, other := range a.Unheard {
+		for _, other := range a.Unreachable {
 			if sender := slices.Index(names, other); sender >= 0 && len(answers[sender].Problems) == 0 {
 				p.add(names[i], "no packet from %s arrives on UDP port %d; open that port", other, port)
 			}

@@ -175,7 +175,7 @@ func (r *rack) examine(name, question string) (string, error) {
 		}
 	}
 	if q.Exchange != nil && r.has("port", name) {
-		a.Unheard = q.Exchange.Expect
+		a.Unreachable = q.Exchange.Expect
 	}
 	answer, err := json.Marshal(a)
 	return string(answer), err

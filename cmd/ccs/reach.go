@@ -59,9 +59,9 @@ func there(conn *ssh.Conn, conf, socket string) *shellHost {
 			return ok && refusal.Reason == gossh.ConnectionFailed
 		},
 		shell: func(ctx context.Context, script, stdin string) (string, error) {
-			said, err := conn.Output(ctx, "sh -c "+ssh.Quote("echo "+begin+"; "+script), stdin)
-			_, said, _ = strings.Cut(said, begin+"\n")
-			return said, err
+			output, err := conn.Output(ctx, "sh -c "+ssh.Quote("echo "+begin+"; "+script), stdin)
+			_, output, _ = strings.Cut(output, begin+"\n")
+			return output, err
 		},
 	}
 }

@@ -19,7 +19,7 @@ func (c *command) getschema(context.Context, string) error {
 		e := in(in(grammar, "define", "name", name), "element", "name", name)
 		schema()[name].relaxng(e, name)
 	}
-	c.say("%s", strings.TrimSpace(fileText(grammar)))
+	c.println("%s", strings.TrimSpace(fileText(grammar)))
 	return nil
 }
 

@@ -28,9 +28,9 @@ func (c *command) releaseVM(ctx context.Context, name string) error {
 		return refusal
 	}
 	if released.Node == "" {
-		c.say("Released %s. The cluster was not running it.", service)
+		c.println("Released %s. The cluster was not running it.", service)
 	} else {
-		c.say("Released %s. It keeps running on %s, without failover.", service, released.Node)
+		c.println("Released %s. It keeps running on %s, without failover.", service, released.Node)
 	}
 	for _, start := range conf.Starts(l.config, l.state) {
 		if start.Service != service {

@@ -23,9 +23,9 @@ func (r releasingCluster) Release(_ context.Context, service string) (wire.Relea
 func TestReleaseVMAsksCmand(t *testing.T) {
 	const released = "Released vm:web. It keeps running on n2, without failover.\n"
 	for _, tc := range []struct {
-		err         error
-		steps, says string
-		status      int
+		err            error
+		steps, message string
+		status         int
 	}{
 		{nil, "release vm:web", released, 0},
 		{&wire.Refusal{Code: wire.Invalid, Message: "cannot release vm:web: disk full"}, "release vm:web", "cannot release vm:web: disk full", 1},
@@ -33,8 +33,8 @@ func TestReleaseVMAsksCmand(t *testing.T) {
 		s, ccs := newSetupCluster(t)
 		wiretest.Serve(t, releasingCluster{s, tc.err}, true)
 		status, out := ccs("--releasevm web")
-		if steps := strings.Join(s.steps, ","); steps != tc.steps || status != tc.status || !strings.Contains(out, tc.says) {
-			t.Errorf("cmand answers %v: steps %q, exit status %d, %q; want %q, %d, %q", tc.err, steps, status, out, tc.steps, tc.status, tc.says)
+		if steps := strings.Join(s.steps, ","); steps != tc.steps || status != tc.status || !strings.Contains(out, tc.message) {
+			t.Errorf("cmand answers %v: steps %q, exit status %d, %q; want %q, %d, %q", tc.err, steps, status, out, tc.steps, tc.status, tc.message)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 		}
 	} else if err == nil {
 		if err = c.eraseNode(ctx, l, name); known && errors.Is(err, fs.ErrNotExist) {
-			c.say("No change: %s has already been removed, and has no cluster.conf.", name)
+			c.println("No change: %s has already been removed, and has no cluster.conf.", name)
 			return nil
 		} else if err != nil {
 			err = fmt.Errorf("it is not in cluster.conf, and nothing was erased: %w", err)
@@ -47,7 +47,7 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("cannot remove node %s: %w", name, err)
 	}
-	c.say("Now revoke the SSH key and storage access of %s, and run ccs_tool genkey.", name)
+	c.println("Now revoke the SSH key and storage access of %s, and run ccs_tool genkey.", name)
 	return nil
 }
 
@@ -133,7 +133,7 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 		}
 		return err
 	}
-	c.say("Removed %s from cluster.conf.", node.Name)
+	c.println("Removed %s from cluster.conf.", node.Name)
 	for _, text := range warnings {
 		c.warn("%s", text)
 	}
@@ -149,13 +149,13 @@ func (c *command) putBack(ctx context.Context, l *live, m cluster.Member, done r
 		if err = c.hosts[m.Name].host.start(ctx, true); err != nil {
 			return fmt.Errorf("%s stays stopped and drained: %w", m.Name, err)
 		}
-		c.say("Started %s again.", m.Name)
+		c.println("Started %s again.", m.Name)
 	}
 	if done.drained {
 		if err = l.act(ctx, wire.Action{Verb: cluster.Undrain, Target: m.ID}); err != nil {
 			return fmt.Errorf("the undrain of %s has failed: %w", m.Name, err)
 		}
-		c.say("Undrained %s.", m.Name)
+		c.println("Undrained %s.", m.Name)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 	if err := l.act(ctx, wire.Action{Verb: cluster.Drain, Target: m.ID}); err != nil {
 		return fmt.Errorf("cannot drain it: %w", err)
 	}
-	c.say("Drained %s.", m.Name)
+	c.println("Drained %s.", m.Name)
 	// Check the votes again, because the membership may have changed during a long drain.
 	if l.state, l.votes, err = l.status(ctx); err == nil {
 		err = spareVotes(l.votes, m.ID)
@@ -218,7 +218,7 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 			return err
 		}
 	}
-	c.say("Stopped %s.", m.Name)
+	c.println("Stopped %s.", m.Name)
 	return nil
 }
 
@@ -265,6 +265,6 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 	if _, err := h.script(ctx, names+eraseScript, ""); err != nil {
 		return err
 	}
-	c.say("Erased the configuration, keys and state on %s.", name)
+	c.println("Erased the configuration, keys and state on %s.", name)
 	return nil
 }

@@ -51,8 +51,8 @@ func (e *eventfulCluster) Config(ctx context.Context, version int) (wire.ConfigT
 
 func TestRetireNodeFinishesOrLeavesNothingBehind(t *testing.T) {
 	for name, tc := range map[string]struct {
-		prepare           func(e *eventfulCluster)
-		node, steps, says string
+		prepare              func(e *eventfulCluster)
+		node, steps, message string
 	}{
 		"interrupt": {func(e *eventfulCluster) {
 			e.duringDrain = func(ctx context.Context) { syscall.Kill(os.Getpid(), syscall.SIGINT); <-ctx.Done() }
@@ -78,8 +78,8 @@ func TestRetireNodeFinishesOrLeavesNothingBehind(t *testing.T) {
 			tc.prepare(e)
 			wiretest.Serve(t, e, true)
 			_, out := ccs("--retirenode " + tc.node)
-			if steps := strings.Join(s.steps, ","); steps != tc.steps || !strings.Contains(out+s.text, tc.says) {
-				t.Errorf("steps %q; want %q and %q:\n%s%s", steps, tc.steps, tc.says, out, s.text)
+			if steps := strings.Join(s.steps, ","); steps != tc.steps || !strings.Contains(out+s.text, tc.message) {
+				t.Errorf("steps %q; want %q and %q:\n%s%s", steps, tc.steps, tc.message, out, s.text)
 			}
 		})
 	}

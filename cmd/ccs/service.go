@@ -75,8 +75,8 @@ func removeSubservice(q request, root *etree.Element, name string) (string, erro
 	return "", nil
 }
 
-// addMachine adds a VM. It refuses a name that a VM or a service already has.
-func addMachine(q request, root *etree.Element, name string) (string, error) {
+// addVM adds a VM. It refuses a name that a VM or a service already has.
+func addVM(q request, root *etree.Element, name string) (string, error) {
 	rm := made(root, "rm")
 	if slices.ContainsFunc(rm.ChildElements(), func(e *etree.Element) bool { return get(e, "name") == name }) {
 		return "", refuse("Duplicate name: %s", name)
@@ -84,7 +84,7 @@ func addMachine(q request, root *etree.Element, name string) (string, error) {
 	return "", add(rm, "vm", q.operands, pair{"name", name})
 }
 
-func removeMachine(_ request, root *etree.Element, name string) (string, error) {
+func removeVM(_ request, root *etree.Element, name string) (string, error) {
 	rm := child(root, "rm")
 	if rm == nil {
 		return "", refuse(noServices)

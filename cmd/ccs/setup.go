@@ -42,7 +42,7 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 		for _, n := range nodes {
 			n.Password = conf.Redacted
 		}
-		c.say("%sAll checks have passed. Nothing was changed.", setup.Recommended(name, values(nodes)))
+		c.println("%sAll checks have passed. Nothing was changed.", setup.Recommended(name, values(nodes)))
 		return nil
 	}
 	ctx, release := holdSignals(ctx)
@@ -61,16 +61,16 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 		if err := c.install(context.WithoutCancel(ctx), p.names, text, true); err != nil {
 			return fmt.Errorf("%w; repeat this command", err)
 		}
-		c.say("Installed %s and a corosync key on %s.", defaultFile, cluster.Plural(len(nodes), "node"))
+		c.println("Installed %s and a corosync key on %s.", defaultFile, cluster.Plural(len(nodes), "node"))
 	}
 	if err := c.startNodes(ctx, p, p.names, p.hosts[p.names[0]]); err != nil {
 		// The nodes that have started would fence the others. They run no service yet.
 		return errors.Join(err, c.stopNodes(ctx, p, p.names), errors.New("repeat this command when the cause is fixed"))
 	}
 	if len(running) == len(nodes) {
-		c.say("No change: cluster %s is already running.", name)
+		c.println("No change: cluster %s is already running.", name)
 	} else {
-		c.say("Cluster %s is running. Protect a VM with ccs --addvm NAME --activate.", name)
+		c.println("Cluster %s is running. Protect a VM with ccs --addvm NAME --activate.", name)
 	}
 	return nil
 }
@@ -173,7 +173,7 @@ func (c *command) stopNodes(ctx context.Context, p *preflight, names []string) e
 		return nil
 	})...)
 	if err == nil {
-		c.say("Stopped cmand on %s.", strings.Join(names, ", "))
+		c.println("Stopped cmand on %s.", strings.Join(names, ", "))
 	}
 	return err
 }

@@ -123,10 +123,10 @@ func newSetupCluster(t *testing.T) (*setupCluster, func(line string) (int, strin
 
 func TestRetireNode(t *testing.T) {
 	for name, tc := range map[string]struct {
-		prepare     func(s *setupCluster)
-		node        string
-		steps, says string
-		status      int
+		prepare        func(s *setupCluster)
+		node           string
+		steps, message string
+		status         int
 	}{
 		"member":              {nil, "n3", "drain,stop n3,update,stop n3", "Erased", 0},
 		"own node":            {nil, "n1", "", "on another node", 1},
@@ -148,11 +148,11 @@ func TestRetireNode(t *testing.T) {
 				tc.prepare(s)
 			}
 			status, out := ccs("--retirenode " + tc.node)
-			if steps := strings.Join(s.steps, ","); status != tc.status || steps != tc.steps || !strings.Contains(out, tc.says) {
-				t.Errorf("steps %q, exit status %d; want %q, %d, %q:\n%s", steps, status, tc.steps, tc.status, tc.says, out)
+			if steps := strings.Join(s.steps, ","); status != tc.status || steps != tc.steps || !strings.Contains(out, tc.message) {
+				t.Errorf("steps %q, exit status %d; want %q, %d, %q:\n%s", steps, status, tc.steps, tc.status, tc.message, out)
 			}
 			for _, file := range []string{"n3/cluster.conf", "n3/authkey", "n3/state/records/vm:web/current", "run/authkey"} {
-				if erased := content(file) == ""; erased != (tc.says == "Erased") {
+				if erased := content(file) == ""; erased != (tc.message == "Erased") {
 					t.Errorf("%s is erased: %v", file, erased)
 				}
 			}

@@ -161,7 +161,7 @@ func (c *command) install(ctx context.Context, nodes []string, text string, stop
 	stage := func(h host, ctx context.Context, text string) error { return h.stage(ctx, text, true) }
 	steps := []func(host, context.Context, string) error{stage}
 	if stopped {
-		steps = append(steps, host.place)
+		steps = append(steps, host.install)
 	}
 	for _, write := range steps {
 		for _, name := range nodes {
@@ -185,7 +185,7 @@ func (c *command) deliver(ctx context.Context, source string, nodes, members []s
 		}
 		h, err := c.reach(ctx, name)
 		if err == nil {
-			err = h.place(ctx, text)
+			err = h.install(ctx, text)
 		}
 		if err == nil {
 			err = c.shareKey(ctx, []string{source, name}, text)
@@ -218,13 +218,13 @@ func (c *command) checkconf(ctx context.Context, _ string) error {
 		}
 		other, perr := parse(strings.ReplaceAll(theirs, "\t", ""))
 		if err != nil || perr != nil || other == nil || asRead.write(other) != strings.ReplaceAll(text, "\t", "") {
-			c.say("Node: %s does not match", name)
+			c.println("Node: %s does not match", name)
 			same = false
 		}
 	}
 	if !same {
 		return &refusal{1, ""}
 	}
-	c.say("All nodes in sync.")
+	c.println("All nodes in sync.")
 	return nil
 }

@@ -21,7 +21,7 @@ func TestActivate(t *testing.T) {
 		away    []string // not reached
 		refuses error
 		has     string // who has version 4 then
-		said    string // part of the output
+		output  string // part of the output
 		exit    int
 	}{
 		{"all are members", "--sync --activate", nil, nil, nil, "n1 n2 n3", "", 0},
@@ -64,7 +64,7 @@ func TestActivate(t *testing.T) {
 			if tc.name == "members need no ssh" && strings.Contains(out.String(), "no answer") {
 				t.Errorf("it asks them:\n%s", &out)
 			}
-			if got := fmt.Sprint(strings.Join(has, " "), exit); got != fmt.Sprint(tc.has, tc.exit) || !strings.Contains(out.String(), tc.said) {
+			if got := fmt.Sprint(strings.Join(has, " "), exit); got != fmt.Sprint(tc.has, tc.exit) || !strings.Contains(out.String(), tc.output) {
 				t.Errorf("%s have it, exit status %d, it says\n%s", has, exit, &out)
 			}
 		})

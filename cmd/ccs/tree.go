@@ -110,19 +110,19 @@ func set(e *etree.Element, key, value string) {
 	e.Attr = append(e.Attr, etree.Attr{Key: key, Value: value})
 }
 
-// form is an XML output format. `step` is the indentation for one nesting level, and `line` is written after
+// xmlFormat is an XML output format. `step` is the indentation for one nesting level, and `line` is written after
 // each XML node.
-type form struct{ step, line string }
+type xmlFormat struct{ step, line string }
 
 var (
-	asRead   = form{"", ""}     // for sending to a host, and for backups
-	indented = form{"  ", ""}   // for --getconf and --sync
-	pretty   = form{"  ", "\n"} // for files; fileText removes the empty lines
+	asRead   = xmlFormat{"", ""}     // for sending to a host, and for backups
+	indented = xmlFormat{"  ", ""}   // for --getconf and --sync
+	pretty   = xmlFormat{"  ", "\n"} // for files; fileText removes the empty lines
 )
 
 // write serializes an element as Python 2.6's minidom does: it sorts the attributes and keeps existing
 // text nodes (docs/dev/rhcs/ccs.md, "Reading, writing, versions").
-func (f form) write(e *etree.Element) string {
+func (f xmlFormat) write(e *etree.Element) string {
 	var b strings.Builder
 	f.node(&b, e, "")
 	return b.String()
@@ -136,7 +136,7 @@ var (
 	quoter  = strings.NewReplacer("&", "&amp;", "<", "&lt;", `"`, "&quot;", ">", "&gt;", "\r", "&#13;", "\n", "&#10;", "\t", "&#9;")
 )
 
-func (f form) node(b *strings.Builder, t etree.Token, before string) {
+func (f xmlFormat) node(b *strings.Builder, t etree.Token, before string) {
 	switch t := t.(type) {
 	case *etree.Element:
 		f.element(b, t, before)
@@ -153,7 +153,7 @@ func (f form) node(b *strings.Builder, t etree.Token, before string) {
 	}
 }
 
-func (f form) element(b *strings.Builder, e *etree.Element, before string) {
+func (f xmlFormat) element(b *strings.Builder, e *etree.Element, before string) {
 	b.WriteString(before + "<" + e.FullTag())
 	for _, a := range sorted(e) {
 		b.WriteString(" " + a.FullKey() + `="` + quoter.Replace(a.Value) + `"`)
@@ -218,7 +218,7 @@ func fileText(e *etree.Element) string {
 // removeNamed removes the first child element with the given tag whose name attribute equals `value`. If
 // there is none, it returns a refusal. `missing` is the format of the refusal's message, with one %s for
 // `value`.
-func removeNamed(e *etree.Element, name, value, missing string) (said string, err error) {
+func removeNamed(e *etree.Element, name, value, missing string) (output string, err error) {
 	c := named(e, name, value)
 	if c == nil {
 		return "", refuse(missing, value)

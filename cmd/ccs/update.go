@@ -31,7 +31,7 @@ func (c *command) changeObject(ctx context.Context, object string) error {
 		if l, err = c.openLive(ctx); err == nil {
 			var changed bool
 			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) }, c.refuseWarnings)
-			c.sayIf(err == nil && !changed, "No change.")
+			c.printIf(err == nil && !changed, "No change.")
 		}
 	}
 	if err != nil {
@@ -73,7 +73,7 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 	}
 	next, err := setup.Change(text, object, values)
 	if err != nil || next == nil {
-		c.sayIf(err == nil, "No change.")
+		c.printIf(err == nil, "No change.")
 		return err
 	}
 	before, err1 := conf.Parse(file, text)
@@ -89,11 +89,11 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 	}
 	changes := conf.Diff(before, after)
 	for _, change := range changes {
-		c.say("%s", change)
+		c.println("%s", change)
 	}
-	c.sayIf(len(changes) == 0, sameMeaning)
+	c.printIf(len(changes) == 0, sameMeaning)
 	if c.q.has("dry-run") {
-		c.say("Nothing was changed.")
+		c.println("Nothing was changed.")
 		return nil
 	}
 	return save(file, string(next))
@@ -139,9 +139,9 @@ func (l *live) newWarnings(ctx context.Context, next []byte) ([]string, error) {
 	return except(warnings, known), nil
 }
 
-func (c *command) sayIf(condition bool, text string) {
+func (c *command) printIf(condition bool, text string) {
 	if condition {
-		c.say("%s", text)
+		c.println("%s", text)
 	}
 }
 
@@ -157,7 +157,7 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 		if err != nil || next == nil {
 			return l, false, err
 		}
-		warnings, err := l.rehearse(ctx, next)
+		warnings, err := l.dryRun(ctx, next)
 		if err == nil && judge != nil {
 			err = judge(warnings)
 		}
@@ -179,8 +179,8 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 	}
 }
 
-// rehearse is newWarnings for an update that is made at once. It also fails if the cluster's state forbids the update.
-func (l *live) rehearse(ctx context.Context, next []byte) (warnings []string, err error) {
+// dryRun is newWarnings for an update that is made at once. It also fails if the cluster's state forbids the update.
+func (l *live) dryRun(ctx context.Context, next []byte) (warnings []string, err error) {
 	if warnings, err = l.newWarnings(ctx, next); err != nil {
 		return nil, err
 	}
@@ -211,9 +211,9 @@ func (l *live) replacedEdit(ctx context.Context) (warnings []string) {
 func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []string) (*live, error) {
 	effects := c.effects(ctx, l.text, next, l.state)
 	for _, line := range effects {
-		c.say("%s", line)
+		c.println("%s", line)
 	}
-	c.sayIf(len(effects) == 0, sameMeaning)
+	c.printIf(len(effects) == 0, sameMeaning)
 	for _, text := range warnings {
 		c.warn("%s", text)
 	}
@@ -222,9 +222,9 @@ func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []
 	case err != nil:
 		return l, err
 	case c.q.has("dry-run"):
-		c.say("All checks have passed. Nothing was changed.")
+		c.println("All checks have passed. Nothing was changed.")
 	default:
-		c.say("Activated version %d.", config.Version)
+		c.println("Activated version %d.", config.Version)
 	}
 	return &live{l.shellHost, next, config, l.state, l.votes}, nil
 }

@@ -14,7 +14,7 @@ import (
 func (c *command) getconf(ctx context.Context, _ string) error {
 	root, err := c.load(ctx)
 	if err == nil {
-		c.say("%s", indented.write(root))
+		c.println("%s", indented.write(root))
 	}
 	return err
 }
@@ -33,7 +33,7 @@ func (c *command) getversion(ctx context.Context, _ string) error {
 	}
 	root, err := c.understand(ctx, text)
 	if err == nil {
-		c.say("%s", get(root, "config_version"))
+		c.println("%s", get(root, "config_version"))
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 // The page's examples, and what is wrong (docs/dev/rhcs/ccs_tool.md, "ccs_test").
 func TestOldTest(t *testing.T) {
 	ask := func(args ...string) result {
-		c := &command{form: formOf(cluster.Release318)}
+		c := &command{compat: compatOf(cluster.Release318)}
 		return capture(c, func() int { return c.test(t.Context(), "ccs_test", args) })
 	}
 	refuseConnections(t)

@@ -32,7 +32,7 @@ func (c *command) check(q options) int {
 // findings prints one line per fault.
 func findings(w io.Writer, faults conf.Faults) {
 	for _, f := range faults {
-		fmt.Fprintf(w, "%s: %s: %s\n", f.Place(), f.Severity, f.Message)
+		fmt.Fprintf(w, "%s: %s: %s\n", f.Position(), f.Severity, f.Message)
 	}
 }
 
@@ -53,8 +53,8 @@ func permissions(file string, text []byte, faults conf.Faults) conf.Faults {
 	return append(found, faults...)
 }
 
-// inForce returns the active configuration. It returns errors from the wire client unchanged.
-func (c *command) inForce(ctx context.Context) (*conf.Document, error) {
+// activeConfig returns the active configuration. It returns errors from the wire client unchanged.
+func (c *command) activeConfig(ctx context.Context) (*conf.Document, error) {
 	running, err := c.client.Config(ctx, 0)
 	if err != nil {
 		return nil, err

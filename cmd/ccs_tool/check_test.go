@@ -87,7 +87,7 @@ func checkedOn(t *testing.T, h *confcheck.Host, text string, cmand *fakeCmand, a
 	} else {
 		refuseConnections(t)
 	}
-	return play(&command{form: formOf(cluster.Release318), host: h, stdin: strings.NewReader(text)}, args...)
+	return play(&command{compat: compatOf(cluster.Release318), host: h, stdin: strings.NewReader(text)}, args...)
 }
 
 func play1(t *testing.T, text string) result { return checked(t, text, nil, "check", "-v", "c") }
@@ -112,7 +112,7 @@ func TestCheckLooksAtModes(t *testing.T) {
 	}
 	exposed := "c: warning: c has mode 0644: every user can read the passwords in it; expected 0640\n"
 	readable := "warning: " + key + " has mode 0644: anyone who can read it can log in to the other nodes; expected 0600\n"
-	c := &command{form: formOf(cluster.Release318), host: h, stdin: strings.NewReader(text)}
+	c := &command{compat: compatOf(cluster.Release318), host: h, stdin: strings.NewReader(text)}
 	want := result{stdout: exposed + "c: " + readable + "c: is valid\n"}
 	if got := play(c, "check", "c"); got != want {
 		t.Errorf("check c = %+v; want %+v", got, want)

@@ -68,7 +68,7 @@ func TestEditsChangeOneThing(t *testing.T) {
 		draft.Bump()
 		bumped := string(draft.Bytes())
 		for _, args := range edits {
-			c := &command{form: formOf(cluster.Release318)}
+			c := &command{compat: compatOf(cluster.Release318)}
 			got := play(c, append([]string{args[0], "-o-", "-c", file}, args[1:]...)...)
 			if got.exit != 0 || got.stderr != "" {
 				if got.stdout != "" || got.stderr == "" {
@@ -101,9 +101,9 @@ func TestEditsChangeOneThing(t *testing.T) {
 // with the place of a mistake, and the file to be left alone.
 func refused(t *testing.T, file string, text []byte) {
 	t.Helper()
-	form := formOf(cluster.Release318)
+	mode := compatOf(cluster.Release318)
 	operands := []string{"a", "b", "c"}
-	for _, s := range form.family {
+	for _, s := range mode.family {
 		if !strings.HasPrefix(s.name, "add") && !strings.HasPrefix(s.name, "del") {
 			continue
 		}
@@ -111,7 +111,7 @@ func refused(t *testing.T, file string, text []byte) {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got := play(&command{form: form}, append([]string{s.name, "-c", path}, operands[:max(1, s.least)]...)...)
+		got := play(&command{compat: mode}, append([]string{s.name, "-c", path}, operands[:max(1, s.least)]...)...)
 		if got.exit != 1 || got.stdout != "" || !strings.Contains(got.stderr, path+":") ||
 			!strings.HasSuffix(got.stderr, "\nccs_tool: Error: unable to parse requested configuration file\n\n") {
 			t.Errorf("%s of %s = %+v; want it refused", s.name, file, got)
@@ -132,7 +132,7 @@ func TestCheckOverTheCorpus(t *testing.T) {
 	here.Resolve = func(context.Context, string) ([]string, error) { return []string{"192.0.2.1"}, nil }
 	exits := map[string]int{"valid": 0, "faulty": 1, "malformed": 1} // by directory
 	for _, file := range corpus(t) {
-		got := play(&command{form: formOf(cluster.Release318), host: here}, "check", file)
+		got := play(&command{compat: compatOf(cluster.Release318), host: here}, "check", file)
 		if want, ok := exits[filepath.Base(filepath.Dir(file))]; ok && got.exit != want {
 			t.Errorf("check %s = %+v; want exit %d", file, got, want)
 		}
@@ -202,7 +202,7 @@ func TestAddNodeIDsOverTheCorpus(t *testing.T) {
 			continue
 		}
 		draft.Bump()
-		got := play(&command{form: formOf(cluster.Release318)}, "addnodeids", "-o-", "-c", file)
+		got := play(&command{compat: compatOf(cluster.Release318)}, "addnodeids", "-o-", "-c", file)
 		if got.exit != 0 {
 			continue
 		}

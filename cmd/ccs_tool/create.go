@@ -12,14 +12,14 @@ import (
 
 // create writes a skeleton cluster.conf (docs/dev/rhcs/ccs_tool.md, "create").
 func (c *command) create(q options) int {
-	name := q.words[0]
+	name := q.operands[0]
 	if !conf.ValidValue(name) {
 		return c.fail(refuse("%q cannot be written as XML", name))
 	}
 	if _, err := os.Stat(q.config); err == nil {
 		return c.fail(short(q.config + " already exists"))
 	}
-	if c.form.serialised {
+	if c.compat.serialised {
 		return c.save(minimal(name, q.has('2')), q.config)
 	}
 	if n := conf.Atoi(q.or('n', "0")); n > mostNodes {
@@ -63,7 +63,7 @@ func minimal(name string, two bool) *conf.Editor {
 // cannot be used until it has been edited.
 func (c *command) skeleton(name string, q options) string {
 	nodes := conf.Atoi(q.or('n', "0"))
-	if c.form.oneTooFew {
+	if c.compat.oneTooFew {
 		nodes--
 	}
 	var b strings.Builder

@@ -28,7 +28,7 @@ func (c *command) diff(q options) int {
 
 // compare prints how doc differs from the active configuration, and returns a diff(1) exit status.
 func (c *command) compare(q options, doc *conf.Document) int {
-	running, err := c.inForce(q.ctx)
+	running, err := c.activeConfig(q.ctx)
 	if err != nil {
 		fmt.Fprintln(c.stderr, noAnswer(err))
 		return 2

@@ -33,7 +33,7 @@ func edited(t *testing.T, text string, args ...string) result {
 	if err := os.WriteFile("c", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return play(&command{form: formOf(cluster.Release318)}, append([]string{args[0], "-c", "c", "-o-"}, args[1:]...)...)
+	return play(&command{compat: compatOf(cluster.Release318)}, append([]string{args[0], "-c", "c", "-o-"}, args[1:]...)...)
 }
 
 // A version that cannot be raised stays, whatever it is read as.
@@ -89,7 +89,7 @@ func TestListOfMachines(t *testing.T) {
 	want := "\nCluster name: alpha, config_version: 1\n\n" +
 		"Name                             Autostart Exclusive Recovery\n" +
 		"old                                      0         1 -\n  Properties:  path=/srv\n"
-	got := play(&command{form: formOf(cluster.Release318)}, "lsvm", "-v", "-cc")
+	got := play(&command{compat: compatOf(cluster.Release318)}, "lsvm", "-v", "-cc")
 	if got != (result{want, "", 0}) {
 		t.Errorf("lsvm = %+v; want %q", got, want)
 	}
@@ -131,7 +131,7 @@ func TestFixed(t *testing.T) {
 			if err := os.WriteFile("c", []byte(fence), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if got := play(&command{form: formOf(cluster.Release318)}, c.args...); got != c.want {
+			if got := play(&command{compat: compatOf(cluster.Release318)}, c.args...); got != c.want {
 				t.Errorf("ccs_tool %q = %+v; want %+v", c.args, got, c.want)
 			}
 		})
@@ -162,7 +162,7 @@ func TestOddities(t *testing.T) {
 			if err := os.WriteFile("c", []byte(c.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			got := play(&command{form: formOf(cluster.Release318)}, strings.Fields(c.args)...)
+			got := play(&command{compat: compatOf(cluster.Release318)}, strings.Fields(c.args)...)
 			if strings.HasPrefix(c.args, "addnodeids") { // it is indented anew
 				got.stdout = regexp.MustCompile(`>\n *<`).ReplaceAllString(got.stdout, "><")
 				c.want.stdout = strings.Replace(c.want.stdout, "?>\n<", "?><", 1)
@@ -191,15 +191,15 @@ func TestUntoldOptions(t *testing.T) {
 		{cluster.Release318, "create -2 -n 0 -c c My", "NEEDNAME", 0},
 	} {
 		os.Remove("c") // it need not be there
-		got := play(&command{form: formOf(tc.release)}, strings.Fields(tc.args)...)
+		got := play(&command{compat: compatOf(tc.release)}, strings.Fields(tc.args)...)
 		text, err := os.ReadFile("c")
 		if got != (result{}) || err != nil || strings.Count(string(text), tc.holds) != tc.times {
 			t.Errorf("ccs_tool %s = %+v, %v; it writes\n%s", tc.args, got, err, text)
 		}
 	}
 	for _, c := range []struct {
-		release    cluster.Release
-		args, says string // before the usage
+		release       cluster.Release
+		args, message string // before the usage
 	}{
 		{cluster.Release318, "create --verbose -c d My", ""},
 		{cluster.Release2, "create --verbose -c d My", ""},
@@ -207,12 +207,12 @@ func TestUntoldOptions(t *testing.T) {
 		{cluster.Release2, "addfence --no_ccs -c c apc fence_apc", "addfence: unrecognized option '--no_ccs'\n"},
 		{cluster.Release2, "delfence --outputfile d -c c apc", "delfence: unrecognized option '--outputfile'\n"},
 	} {
-		got := play(&command{form: formOf(c.release)}, strings.Fields(c.args)...)
-		if usage, ok := strings.CutPrefix(got.stderr, c.says+"Usage: ccs_tool "); !ok || usage == "" || got.exit != 0 || got.stdout != "" {
-			t.Errorf("ccs_tool %s = %+v; want %sand the usage", c.args, got, c.says)
+		got := play(&command{compat: compatOf(c.release)}, strings.Fields(c.args)...)
+		if usage, ok := strings.CutPrefix(got.stderr, c.message+"Usage: ccs_tool "); !ok || usage == "" || got.exit != 0 || got.stdout != "" {
+			t.Errorf("ccs_tool %s = %+v; want %sand the usage", c.args, got, c.message)
 		}
 	}
-	c := &command{form: formOf(cluster.Release2)}
+	c := &command{compat: compatOf(cluster.Release2)}
 	want := "Unable to get the config_version from c"
 	if got := c.flaws("c", "/c", []byte(`<cluster name="a" config_version=""/>`)); got != want {
 		t.Errorf("an update with an empty version: %q; want %q", got, want)
@@ -233,7 +233,7 @@ func TestCreateEscapes(t *testing.T) {
 
 // - is stdin, and then stdout.
 func TestStandardInput(t *testing.T) {
-	c := &command{form: formOf(cluster.Release318), stdin: strings.NewReader(two)}
+	c := &command{compat: compatOf(cluster.Release318), stdin: strings.NewReader(two)}
 	if got := play(c, "delvm", "-c-", "old"); got.exit != 0 || !strings.Contains(got.stdout, `config_version="2"`) {
 		t.Errorf("delvm of stdin = %+v", got)
 	}
@@ -244,7 +244,7 @@ func TestWriteFailures(t *testing.T) {
 	if err := os.WriteFile("c", []byte(two), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := &command{form: formOf(cluster.Release318)}
+	c := &command{compat: compatOf(cluster.Release318)}
 	want := result{"", "I/O error : No such file or directory\nI/O error : No such file or directory\nccs_tool: Error writing new config file none/c\n", 1}
 	if got := play(c, "delvm", "-c", "c", "-o", "none/c", "old"); got != want {
 		t.Errorf("into a missing folder: %+v; want %+v", got, want)
@@ -267,7 +267,7 @@ func TestQuery(t *testing.T) {
 	if err := os.WriteFile("c", []byte(two), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := &command{form: formOf(cluster.Release318), conf: "c"}
+	c := &command{compat: compatOf(cluster.Release318), conf: "c"}
 	refuseConnections(t)
 	if got := play(c, "query", "/cluster/@name"); got != (result{"", "Unable to connect to ccs\n", 1}) {
 		t.Errorf("without cmand: %+v", got)
@@ -343,7 +343,7 @@ func TestAddressThatDoesNotResolve(t *testing.T) {
 	if err := os.WriteFile("c", []byte(two), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := &command{form: formOf(cluster.Release318)}
+	c := &command{compat: compatOf(cluster.Release318)}
 	if got := play(c, "addnodeids", "-c", "c", "-m", "not an address"); got != (result{"", "not an address is not a valid multicast address\n", 0}) {
 		t.Errorf("addnodeids = %+v", got)
 	}

@@ -4,7 +4,7 @@ import "fangnetz/internal/model/conf"
 
 // addFence adds a fencedevice (docs/dev/rhcs/ccs_tool.md, "addfence, delfence").
 func addFence(root conf.Element, q options) error {
-	name, agent := q.words[0], q.words[1]
+	name, agent := q.operands[0], q.operands[1]
 	devices, err := section(root, "fencedevices", q.config, "")
 	if err != nil {
 		return err
@@ -12,7 +12,7 @@ func addFence(root conf.Element, q options) error {
 	if _, ok := devices.Find("fencedevice", "name", name); ok {
 		return refuse("fence type %s already exists", name)
 	}
-	args, err := pairs(q.words[2:])
+	args, err := pairs(q.operands[2:])
 	if err != nil {
 		return err
 	}
@@ -26,9 +26,9 @@ func delFence(root conf.Element, q options) error {
 	if err != nil {
 		return err
 	}
-	device, ok := devices.Find("fencedevice", "name", q.words[0])
+	device, ok := devices.Find("fencedevice", "name", q.operands[0])
 	if !ok {
-		return refuse("fence type %s does not exist", q.words[0])
+		return refuse("fence type %s does not exist", q.operands[0])
 	}
 	device.Remove()
 	return nil

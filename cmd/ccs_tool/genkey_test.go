@@ -45,14 +45,14 @@ func TestGenkey(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			wiretest.Serve(t, &c.cmand, true)
-			got := play(&command{form: formOf(cluster.Release318)}, append([]string{"genkey"}, c.args...)...)
+			got := play(&command{compat: compatOf(cluster.Release318)}, append([]string{"genkey"}, c.args...)...)
 			if got != c.want || c.cmand.asked.Force != c.force {
 				t.Errorf("genkey = %+v, asked %+v; want %+v", got, c.cmand.asked, c.want)
 			}
 		})
 	}
 	wiretest.Serve(t, &keyMaker{}, false)
-	if got := play(&command{form: formOf(cluster.Release318)}, "genkey"); got.exit != 1 || got.stderr != "cmand refused the request: Permission denied\n" {
+	if got := play(&command{compat: compatOf(cluster.Release318)}, "genkey"); got.exit != 1 || got.stderr != "cmand refused the request: Permission denied\n" {
 		t.Errorf("by anyone: %+v", got)
 	}
 }

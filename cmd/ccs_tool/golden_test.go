@@ -91,7 +91,7 @@ type state struct {
 }
 
 // releases are the originals that we are held against.
-var releases = []struct{ compat, version, folder string }{
+var releases = []struct{ compat, version, dir string }{
 	{"", "3.1.8", ""},
 	{"6.0", "3.0.12", "ccs_tool-3.0"},
 	{"5", "2.03.05", "ccs_tool-2"},
@@ -104,11 +104,11 @@ func TestSameAsTheOriginal(t *testing.T) {
 		t.Run(r.version, func(t *testing.T) {
 			cases := read(t, "ccs_tool")
 			later := read(t, "ccs_tool")
-			if r.folder != "" {
-				own := read(t, r.folder)
-				form := formOf(cluster.ReleaseOf(r.compat))
+			if r.dir != "" {
+				own := read(t, r.dir)
+				mode := compatOf(cluster.ReleaseOf(r.compat))
 				for name, g := range cases {
-					if len(g.args) > 0 && !had(form, g.args[0]) {
+					if len(g.args) > 0 && !had(mode, g.args[0]) {
 						delete(cases, name)
 					}
 				}
@@ -145,21 +145,21 @@ func TestSameAsTheOriginal(t *testing.T) {
 }
 
 // had reports whether the release had the command, or refuses it alike.
-func had(f form, word string) bool {
+func had(f compatMode, word string) bool {
 	_, ok := f.subcommand(word)
 	return ok || word == "query" && f.queries || word == "help" || word[0] == '-' || !strings.Contains(usage, " "+word+" ") && !f.distributes
 }
 
 // read returns the folder's cases by name.
-func read(t *testing.T, folder string) map[string]*golden {
+func read(t *testing.T, dir string) map[string]*golden {
 	t.Helper()
 	cases := map[string]*golden{}
-	for file, texts := range wiretest.Cases(t, folder) {
+	for file, texts := range wiretest.Cases(t, dir) {
 		g := &golden{in: map[string]string{}, files: map[string]string{}}
 		modes := map[string]string{}
 		for name, text := range texts {
-			folder, rest, _ := strings.Cut(name, "/")
-			switch folder {
+			dir, rest, _ := strings.Cut(name, "/")
+			switch dir {
 			case "args":
 				for line := range strings.Lines(text) {
 					g.args = append(g.args, strings.TrimSuffix(line, "\n"))
@@ -211,7 +211,7 @@ func check(t *testing.T, compat string, g *golden) {
 			t.Fatal(err)
 		}
 	}
-	c := &command{form: formOf(cluster.ReleaseOf(compat)), stdin: strings.NewReader(""), conf: filepath.Join(t.TempDir(), "cluster", "cluster.conf")}
+	c := &command{compat: compatOf(cluster.ReleaseOf(compat)), stdin: strings.NewReader(""), conf: filepath.Join(t.TempDir(), "cluster", "cluster.conf")}
 	switch {
 	case g.run != "":
 		wiretest.Serve(t, &fakeCmand{running: g.run}, true)
@@ -226,7 +226,7 @@ func check(t *testing.T, compat string, g *golden) {
 	if diff := cmp.Diff(g.result, got, cmp.AllowUnexported(result{})); diff != "" {
 		t.Errorf("ccs_tool %q differs (-original +ours):\n%s", g.args, diff)
 	}
-	if diff := cmp.Diff(g.files, folder(t, dir)); diff != "" {
+	if diff := cmp.Diff(g.files, readTree(t, dir)); diff != "" {
 		t.Errorf("files after ccs_tool %q differ (-original +ours):\n%s", g.args, diff)
 	}
 }
@@ -243,8 +243,8 @@ func capture(c *command, run func() int) result {
 	return result{stdout.String(), stderr.String(), exit}
 }
 
-// folder is what lies in dir: each file's mode, a line break and its text.
-func folder(t *testing.T, dir string) map[string]string {
+// readTree is what lies in dir: each file's mode, a line break and its text.
+func readTree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil {

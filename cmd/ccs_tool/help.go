@@ -9,7 +9,7 @@ import (
 )
 
 // helpFor returns the help for the name under which the program was invoked.
-func (f form) helpFor(program string) *getopt.Help {
+func (f compatMode) helpFor(program string) *getopt.Help {
 	switch program {
 	case validateHelp.Name:
 		return &validateHelp

@@ -15,7 +15,7 @@ func TestHelpCoversEveryOption(t *testing.T) {
 	wiretest.Help(t, noInput, "ccs_config_validate", validateLetters)
 	wiretest.Help(t, noInput, "ccs_test", "hV")
 	text := wiretest.Help(t, noInput, "ccs_tool", "hV", "verbose")
-	for _, s := range formOf(cluster.Release318).family {
+	for _, s := range compatOf(cluster.Release318).family {
 		if !strings.Contains(text, "\n   "+s.name+" ") {
 			t.Errorf("--help does not list the command %s", s.name)
 		}

@@ -34,11 +34,11 @@ func (c *command) history(q options) int {
 // rollback activates the content of an older version on all nodes, with a version number one above the
 // active one.
 func (c *command) rollback(q options) int {
-	version, err := strconv.Atoi(q.words[0])
+	version, err := strconv.Atoi(q.operands[0])
 	if err != nil || version < 1 {
-		return c.fail(short(fmt.Sprintf("version %q is not a positive integer", q.words[0])))
+		return c.fail(short(fmt.Sprintf("version %q is not a positive integer", q.operands[0])))
 	}
-	running, err := c.inForce(q.ctx)
+	running, err := c.activeConfig(q.ctx)
 	if err != nil {
 		fmt.Fprintln(c.stderr, noAnswer(err))
 		return 1

@@ -21,7 +21,7 @@ func TestUnusualInput(t *testing.T) {
 		"lsnode -c wide": "first", "lsnode -c deep": "nesting limit",
 		"lsnode -c image": "16 MiB", "addvm v -c image": "16 MiB", "check image": "16 MiB", "diff image": "16 MiB",
 	} {
-		if got := play(&command{form: formOf(cluster.Release318)}, strings.Fields(args)...); !strings.Contains(got.stdout+got.stderr, want) {
+		if got := play(&command{compat: compatOf(cluster.Release318)}, strings.Fields(args)...); !strings.Contains(got.stdout+got.stderr, want) {
 			t.Errorf("ccs_tool %s = %+v; want %q", args, got, want)
 		}
 	}

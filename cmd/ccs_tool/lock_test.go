@@ -43,7 +43,7 @@ func TestSimultaneousEdits(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range edits {
 		wg.Go(func() {
-			if got := play(&command{form: formOf(cluster.Release318)}, "addvm", "-c", "c", fmt.Sprint("m", i)); got.exit != 0 {
+			if got := play(&command{compat: compatOf(cluster.Release318)}, "addvm", "-c", "c", fmt.Sprint("m", i)); got.exit != 0 {
 				t.Errorf("%+v", got)
 			}
 		})

@@ -7,7 +7,7 @@
 // When invoked as ccs_config_validate, ccs_config_dump or ccs_test, it acts as that program
 // (validate.go, dump.go, ccstest.go).
 //
-// RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
+// RHCS_COMPAT selects the RHEL release whose behavior is emulated (compat.go).
 //
 // The exit status is 0 on success, 1 on failure, and 255 for a query without a result. An RHCS
 // subcommand also exits with 0 after printing its usage, even if an option was invalid.
@@ -32,8 +32,8 @@ func main() { os.Exit(run(os.Args, os.Stdin, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	c := &command{stdin: stdin, stdout: stdout, stderr: stderr, client: wire.New(""), conf: defaultFile, host: confcheck.ThisHost(filepath.Dir(defaultFile)),
-		form: formOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
-	return getopt.Run(c.form.helpFor(filepath.Base(args[0])), args, stdout, stderr, func(ctx context.Context, args []string) int {
+		compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
+	return getopt.Run(c.compat.helpFor(filepath.Base(args[0])), args, stdout, stderr, func(ctx context.Context, args []string) int {
 		switch filepath.Base(args[0]) {
 		case "ccs_config_validate":
 			return c.validate(ctx, args[1:])
@@ -56,7 +56,7 @@ type command struct {
 	client         *wire.Client
 	conf           string // the default file to edit, list and check
 	host           *confcheck.Host
-	form           form
+	compat         compatMode
 	verbose        bool
 }
 
@@ -73,21 +73,21 @@ func (c *command) act(ctx context.Context, argv0 string, args []string) int {
 	word, args := args[0], args[1:]
 	switch {
 	case word == "-h" && !c.verbose || word == "help":
-		io.WriteString(c.stdout, c.form.usage)
+		io.WriteString(c.stdout, c.compat.usage)
 		return 0
 	case word == "-V" && !c.verbose:
 		fmt.Fprintf(c.stdout, "%s %s\n", argv0, version)
 		return 0
-	case word == "update" && len(args) == 0, word == "upgrade" && c.form.distributes && len(args) == 0:
+	case word == "update" && len(args) == 0, word == "upgrade" && c.compat.distributes && len(args) == 0:
 		return c.tooFew()
 	case word == "update":
 		return c.update(ctx, args[0])
-	case word == "upgrade" && c.form.distributes:
+	case word == "upgrade" && c.compat.distributes:
 		return c.upgrade(args[0])
-	case word == "query" && c.form.queries:
+	case word == "query" && c.compat.queries:
 		return c.query(ctx, args)
 	}
-	if s, ok := c.form.subcommand(word); ok {
+	if s, ok := c.compat.subcommand(word); ok {
 		return c.subcommand(ctx, s, args)
 	}
 	fmt.Fprintf(c.stderr, "Unknown command, %s.\nTry 'ccs_tool help' for help.\n", word)

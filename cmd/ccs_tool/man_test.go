@@ -35,20 +35,20 @@ func completed(t *testing.T, file, before, after string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, words, _ := strings.Cut(string(b), before)
-	words, _, _ = strings.Cut(words, after)
-	return slices.DeleteFunc(strings.Fields(words), func(w string) bool { return w[0] == '-' })
+	_, text, _ := strings.Cut(string(b), before)
+	text, _, _ = strings.Cut(text, after)
+	return slices.DeleteFunc(strings.Fields(text), func(w string) bool { return w[0] == '-' })
 }
 
 // What runs, the usage, the page and the completions have the same commands.
 func TestManualListsCommands(t *testing.T) {
-	form := formOf(cluster.Release318)
+	mode := compatOf(cluster.Release318)
 	inUsage := slices.Clone(ours)
-	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]\w+) +(?:<[^>]+> +)?[A-Z]`).FindAllStringSubmatch(form.usage, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]\w+) +(?:<[^>]+> +)?[A-Z]`).FindAllStringSubmatch(mode.usage, -1) {
 		inUsage = append(inUsage, m[1])
 	}
 	runs := []string{"help", "query", "update"}
-	for _, s := range form.family {
+	for _, s := range mode.family {
 		runs = append(runs, s.name)
 	}
 	text, _ := page(t)
@@ -72,7 +72,7 @@ func TestManualListsCommands(t *testing.T) {
 func TestManualListsOptions(t *testing.T) {
 	text, examples := page(t)
 	common, rest, _ := strings.Cut(text, ".Sh COMMANDS\n")
-	for _, s := range formOf(cluster.Release318).family {
+	for _, s := range compatOf(cluster.Release318).family {
 		_, entry, _ := strings.Cut(rest, ".It Cm "+s.name)
 		entry, _, _ = strings.Cut(entry, "\n.It Cm ")
 		for _, letter := range strings.Trim(strings.ReplaceAll(s.letters, ":", ""), "?") {
@@ -122,16 +122,16 @@ func TestFirstExample(t *testing.T) {
 	t.Chdir(t.TempDir())
 	shown := ""
 	for line := range strings.Lines(block) {
-		words, ok := strings.CutPrefix(line, "# ccs_tool ")
+		text, ok := strings.CutPrefix(line, "# ccs_tool ")
 		if !ok {
 			shown += line
 			continue
 		}
-		got := ccsTool(strings.Fields(words)...)
+		got := ccsTool(strings.Fields(text)...)
 		if got.exit != 0 || got.stderr != "" {
-			t.Fatalf("%s: %+v", words, got)
+			t.Fatalf("%s: %+v", text, got)
 		}
-		if strings.HasPrefix(words, "lsnode") {
+		if strings.HasPrefix(text, "lsnode") {
 			shown = got.stdout
 			break
 		}

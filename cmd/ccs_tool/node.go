@@ -26,7 +26,7 @@ func section(root conf.Element, name, file, in string) (conf.Element, error) {
 // addNode adds a <clusternode>. With -f, the node gets one fence method that uses the named device
 // (docs/dev/rhcs/ccs_tool.md, "addnode, delnode").
 func addNode(root conf.Element, q options) error {
-	name := q.words[0]
+	name := q.operands[0]
 	nodes, err := section(root, "clusternodes", q.config, "in ")
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func addNode(root conf.Element, q options) error {
 		if !ok {
 			return refuse("fence type '%s' not known", fence)
 		}
-		args, err := pairs(q.words[1:])
+		args, err := pairs(q.operands[1:])
 		if err != nil {
 			return err
 		}
@@ -92,9 +92,9 @@ func delNode(root conf.Element, q options) error {
 	if !ok {
 		return bare(fmt.Sprintf(`Can't find "clusternodes" in %s`, q.config))
 	}
-	node, ok := nodes.Find("clusternode", "name", q.words[0])
+	node, ok := nodes.Find("clusternode", "name", q.operands[0])
 	if !ok {
-		return bare(fmt.Sprintf("node %s does not exist in %s", q.words[0], q.config))
+		return bare(fmt.Sprintf("node %s does not exist in %s", q.operands[0], q.config))
 	}
 	node.Remove()
 	return nil
@@ -108,7 +108,7 @@ func (c *command) addNodeIDs(q options) int {
 		return 0
 	}
 	quiet := *c
-	quiet.form.distributes = false // RHCS did not run an update after addnodeids
+	quiet.compat.distributes = false // RHCS did not run an update after addnodeids
 	return quiet.edit(q, func(root conf.Element, q options) error {
 		return addNodeIDs(root, q, c.stderr)
 	})

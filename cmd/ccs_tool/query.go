@@ -165,7 +165,7 @@ const anyChild = "child::*"
 func pick(elements []conf.Element, step string) (conf.Element, bool) {
 	name, predicate, limited := strings.Cut(step, "[")
 	predicate, _, closed := strings.Cut(predicate, "]")
-	place, key, value := 1, "", ""
+	position, key, value := 1, "", ""
 	if _, attr, ok := strings.Cut(predicate, "@"); ok && name != anyChild {
 		var quoted string
 		key, quoted, _ = strings.Cut(attr, "=")
@@ -175,7 +175,7 @@ func pick(elements []conf.Element, step string) (conf.Element, bool) {
 		}
 		value = parts[1]
 	} else if limited {
-		place = conf.Atoi(predicate)
+		position = conf.Atoi(predicate)
 	}
 	if limited != closed {
 		return conf.Element{}, false
@@ -187,7 +187,7 @@ func pick(elements []conf.Element, step string) (conf.Element, bool) {
 		if v, ok := e.Attr(key); key != "" && (!ok || v != value) {
 			continue
 		}
-		if place--; place == 0 {
+		if position--; position == 0 {
 			return e, true
 		}
 	}

@@ -17,11 +17,11 @@ import (
 
 // options holds a subcommand's parsed options and operands.
 type options struct {
-	ctx     context.Context
-	config  string          // file to read
-	output  string          // file to write; "-" means stdout
-	options map[byte]string // maps an option letter to its argument
-	words   []string        // operands
+	ctx      context.Context
+	config   string          // file to read
+	output   string          // file to write; "-" means stdout
+	options  map[byte]string // maps an option letter to its argument
+	operands []string        // operands
 }
 
 func (q options) has(letter byte) bool {
@@ -31,8 +31,8 @@ func (q options) has(letter byte) bool {
 
 // file returns the first operand, or the default input file if there is no operand.
 func (q options) file() string {
-	if len(q.words) > 0 {
-		return q.words[0]
+	if len(q.operands) > 0 {
+		return q.operands[0]
 	}
 	return q.config
 }
@@ -54,10 +54,10 @@ func (c *command) subcommand(ctx context.Context, s subcommand, args []string) i
 			return c.wrong(s)
 		}
 		switch {
-		case opt.Letter == 'h' || opt.Letter == '?' || opt.Letter == 'C' && !c.form.distributes:
+		case opt.Letter == 'h' || opt.Letter == '?' || opt.Letter == 'C' && !c.compat.distributes:
 			return c.usage(s)
 		case opt.Letter == 0:
-			q.words = append(q.words, opt.Arg)
+			q.operands = append(q.operands, opt.Arg)
 		case strings.IndexByte(s.numbers, opt.Letter) >= 0:
 			if err := number(opt.Letter, opt.Arg); err != nil {
 				return c.fail(err)
@@ -73,7 +73,7 @@ func (c *command) subcommand(ctx context.Context, s subcommand, args []string) i
 	}
 	q.config = q.or('c', c.conf)
 	q.output = q.or('o', q.config)
-	if len(q.words) < s.least || strings.ContainsFunc(s.needs, func(letter rune) bool { return !q.has(byte(letter)) }) {
+	if len(q.operands) < s.least || strings.ContainsFunc(s.needs, func(letter rune) bool { return !q.has(byte(letter)) }) {
 		return c.wrong(s)
 	}
 	return s.run(c, q)
@@ -140,7 +140,7 @@ type change func(root conf.Element, q options) error
 // edit changes the file that q names and saves it. It increments config_version before it applies the
 // change (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands").
 func (c *command) edit(q options, change change) int {
-	for _, word := range q.words {
+	for _, word := range q.operands {
 		if !conf.ValidValue(word) {
 			return c.fail(refuse("%q cannot be written as XML", word))
 		}
@@ -153,7 +153,7 @@ func (c *command) edit(q options, change change) int {
 	if status := c.rewrite(q, change); status != 0 {
 		return status
 	}
-	c.tell(q)
+	c.propagate(q)
 	return 0
 }
 
@@ -239,18 +239,18 @@ func (c *command) save(draft *conf.Editor, path string) int {
 	}
 	if err != nil {
 		// RHCS printed the error twice, because libxml2 tries the name both as a URI and literally.
-		words := wire.SystemError(err)
-		fmt.Fprintf(c.stderr, "I/O error : %s\nI/O error : %s\n", words, words)
+		text := wire.SystemError(err)
+		fmt.Fprintf(c.stderr, "I/O error : %s\nI/O error : %s\n", text, text)
 		return c.fail(short("Error writing new config file " + path))
 	}
 	return 0
 }
 
-// tell runs the equivalent of ccs_tool update on the written file, if the emulated release did so after an
+// propagate runs the equivalent of ccs_tool update on the written file, if the emulated release did so after an
 // edit. It does this if the file was edited in place without -C, or if -F is given. A failure is printed
 // but does not affect the exit status (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
-func (c *command) tell(q options) {
-	if !c.form.distributes || !q.has('F') && (q.has('C') || q.output != q.config) {
+func (c *command) propagate(q options) {
+	if !c.compat.distributes || !q.has('F') && (q.has('C') || q.output != q.config) {
 		return
 	}
 	fmt.Fprintln(c.stdout, "running ccs_tool update...")

@@ -11,7 +11,7 @@ import (
 // thing describes a kind of element in <rm> that can be deleted by name
 // (docs/dev/rhcs/ccs_tool.md, "Services, resources, failover domains").
 type thing struct {
-	word    string // the name of this kind in error messages
+	noun    string // the name of this kind in error messages
 	parent  string // the child of <rm> that holds these elements; empty means <rm> itself
 	element string
 	key     string // the attribute that identifies an element
@@ -19,8 +19,8 @@ type thing struct {
 }
 
 var (
-	vms         = thing{word: "vm", element: "vm", key: "name"}
-	services    = thing{word: "service", element: "service", key: "name"}
+	vms         = thing{noun: "vm", element: "vm", key: "name"}
+	services    = thing{noun: "service", element: "service", key: "name"}
 	scripts     = thing{"Script", "resources", "script", "name", refersTo("script")}
 	ips         = thing{"IP", "resources", "ip", "address", refersTo("ip")}
 	filesystems = thing{"fs", "resources", "fs", "name", refersTo("fs")}
@@ -52,15 +52,15 @@ func del(t thing) change {
 				return bare(fmt.Sprintf(`Can't find "%s" in %s`, t.parent, q.config))
 			}
 		}
-		name := q.words[0]
+		name := q.operands[0]
 		for _, s := range rm.All("service") {
 			if t.used != nil && t.used(s, name) {
-				return bare(fmt.Sprintf("%s %s is referenced in service in %s, please remove reference first.", t.word, name, q.config))
+				return bare(fmt.Sprintf("%s %s is referenced in service in %s, please remove reference first.", t.noun, name, q.config))
 			}
 		}
 		e, ok := parent.Find(t.element, t.key, name)
 		if !ok {
-			return bare(fmt.Sprintf("%s %s does not exist in %s", t.word, name, q.config))
+			return bare(fmt.Sprintf("%s %s does not exist in %s", t.noun, name, q.config))
 		}
 		e.Remove()
 		return nil
@@ -70,7 +70,7 @@ func del(t thing) change {
 // addService adds a service. If the service has a file system, the script and the IP address are nested in
 // the <fs> element.
 func addService(root conf.Element, q options) error {
-	name := q.words[0]
+	name := q.operands[0]
 	rm, err := section(root, "rm", q.config, "in ")
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func addService(root conf.Element, q options) error {
 	}
 	refs := []struct {
 		letter             byte
-		element, key, word string
+		element, key, noun string
 	}{
 		{'f', "fs", "name", "fs resource"},
 		{'s', "script", "name", "script resource"},
@@ -96,7 +96,7 @@ func addService(root conf.Element, q options) error {
 			_, ok = resources.Find(r.element, r.key, ref)
 		}
 		if !ok || !hasResources {
-			return refuse("%s %s doesn't exist in %s", r.word, ref, q.config)
+			return refuse("%s %s doesn't exist in %s", r.noun, ref, q.config)
 		}
 	}
 	attrs, err := serviceAttrs(rm, q)
@@ -121,7 +121,7 @@ func addService(root conf.Element, q options) error {
 
 // serviceAttrs returns the attributes that services and VMs have in common.
 func serviceAttrs(rm conf.Element, q options) ([]conf.Attr, error) {
-	attrs := []conf.Attr{{Key: "name", Value: q.words[0]}, {Key: "autostart", Value: q.or('a', "1")}}
+	attrs := []conf.Attr{{Key: "name", Value: q.operands[0]}, {Key: "autostart", Value: q.or('a', "1")}}
 	if domain, ok := q.options['d']; ok {
 		domains, ok := rm.First("failoverdomains")
 		if ok {
@@ -152,19 +152,19 @@ func addResource(root conf.Element, q options, t thing, where string, attrs ...c
 	if err != nil {
 		return err
 	}
-	if _, ok := resources.Find(t.element, t.key, q.words[0]); ok {
-		return refuse("%s %s already exists", t.word, q.words[0])
+	if _, ok := resources.Find(t.element, t.key, q.operands[0]); ok {
+		return refuse("%s %s already exists", t.noun, q.operands[0])
 	}
 	resources.Add(t.element, attrs...)
 	return nil
 }
 
 func addScript(root conf.Element, q options) error {
-	return addResource(root, q, scripts, "", conf.Attr{Key: "file", Value: q.words[1]}, conf.Attr{Key: "name", Value: q.words[0]})
+	return addResource(root, q, scripts, "", conf.Attr{Key: "file", Value: q.operands[1]}, conf.Attr{Key: "name", Value: q.operands[0]})
 }
 
 func addIP(root conf.Element, q options) error {
-	return addResource(root, q, ips, "", conf.Attr{Key: "address", Value: q.words[0]}, conf.Attr{Key: "monitor_link", Value: "1"})
+	return addResource(root, q, ips, "", conf.Attr{Key: "address", Value: q.operands[0]}, conf.Attr{Key: "monitor_link", Value: "1"})
 }
 
 func addFS(root conf.Element, q options) error {
@@ -175,16 +175,16 @@ func addFS(root conf.Element, q options) error {
 		return "0"
 	}
 	return addResource(root, q, filesystems, "in ",
-		conf.Attr{Key: "device", Value: q.words[1]}, conf.Attr{Key: "force_fsck", Value: flag('k')},
+		conf.Attr{Key: "device", Value: q.operands[1]}, conf.Attr{Key: "force_fsck", Value: flag('k')},
 		conf.Attr{Key: "force_unmount", Value: flag('u')}, conf.Attr{Key: "fstype", Value: q.or('t', "ext3")},
-		conf.Attr{Key: "mountpoint", Value: q.words[2]}, conf.Attr{Key: "name", Value: q.words[0]},
+		conf.Attr{Key: "mountpoint", Value: q.operands[2]}, conf.Attr{Key: "name", Value: q.operands[0]},
 		conf.Attr{Key: "options", Value: q.or('p', "")}, conf.Attr{Key: "self_fence", Value: flag('s')})
 }
 
 // addFDomain adds a failover domain. A node's priority is its position among the operands, unless it is
 // given as NODE=PRIORITY, which is a Fangnetz extension.
 func addFDomain(root conf.Element, q options) error {
-	name := q.words[0]
+	name := q.operands[0]
 	rm, err := section(root, "rm", q.config, "in ")
 	if err != nil {
 		return err
@@ -201,7 +201,7 @@ func addFDomain(root conf.Element, q options) error {
 		return refuse("failover domain %s already exists", name)
 	}
 	var members [][]conf.Attr
-	for i, word := range q.words[1:] {
+	for i, word := range q.operands[1:] {
 		node, priority, err := member(nodes, word, i+1, q.config)
 		if err != nil {
 			return err
@@ -217,10 +217,10 @@ func addFDomain(root conf.Element, q options) error {
 	return nil
 }
 
-// member parses a failover domain member, given as NODE or NODE=PRIORITY. `place` is the default priority.
-func member(nodes conf.Element, word string, place int, file string) (node, priority string, err error) {
+// member parses a failover domain member, given as NODE or NODE=PRIORITY. `position` is the default priority.
+func member(nodes conf.Element, word string, position int, file string) (node, priority string, err error) {
 	if _, ok := nodes.Find("clusternode", "name", word); ok {
-		return word, strconv.Itoa(place), nil
+		return word, strconv.Itoa(position), nil
 	}
 	if i := strings.LastIndexByte(word, '='); i >= 0 {
 		node, priority = word[:i], word[i+1:]
@@ -237,7 +237,7 @@ func member(nodes conf.Element, word string, place int, file string) (node, prio
 // addVM adds a VM. It takes the same options as addservice for their common attributes, and the vm
 // agent's attributes as ATTRIBUTE=VALUE operands.
 func addVM(root conf.Element, q options) error {
-	name := q.words[0]
+	name := q.operands[0]
 	rm, err := section(root, "rm", q.config, "in ")
 	if err != nil {
 		return err
@@ -249,7 +249,7 @@ func addVM(root conf.Element, q options) error {
 	if err != nil {
 		return err
 	}
-	for _, word := range q.words[1:] {
+	for _, word := range q.operands[1:] {
 		key, value, ok := strings.Cut(word, "=")
 		switch {
 		case !ok:

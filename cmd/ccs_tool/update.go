@@ -35,7 +35,7 @@ func (c *command) push(ctx context.Context, file string) string {
 		return "Unable to connect to the CCS daemon: " + wire.SystemError(err)
 	}
 	text, err := conf.ReadFile(path)
-	if err != nil && c.form.distributes && !errors.Is(err, conf.ErrTooLarge) {
+	if err != nil && c.compat.distributes && !errors.Is(err, conf.ErrTooLarge) {
 		return fmt.Sprintf("I/O warning : failed to load external entity \"%s\"\nUnable to parse %s", path, path)
 	}
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 // flaws returns the RHCS 2.x error message for malformed XML or an invalid config_version, or "" if there is no
 // such error. Unless that release is emulated, it always returns "" and leaves the checks to cmand.
 func (c *command) flaws(file, path string, text []byte) string {
-	if !c.form.distributes {
+	if !c.compat.distributes {
 		return ""
 	}
 	draft, err := conf.Edit(path, text)

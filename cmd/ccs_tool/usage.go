@@ -43,7 +43,7 @@ Commands:
 `
 
 // usageOf returns the main usage message, limited to the subcommands of the emulated release.
-func usageOf(f form) string {
+func usageOf(f compatMode) string {
 	var b strings.Builder
 	for line := range strings.Lines(usage) {
 		word, _, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -68,7 +68,7 @@ const (
 	fileUsage = ` -c --configfile    Name of configuration file (/etc/cluster/cluster.conf)
  -o --outputfile    Name of output file (defaults to same as --configfile)
 `
-	tellUsage = ` -C --no_ccs        Don't tell CCSD about this change
+	propagateUsage = ` -C --no_ccs        Don't tell CCSD about this change
                     default: run "ccs_tool update" if file is updated in place)
  -F --force_ccs     Force "ccs_tool upgrade" even if input & output files differ
 `
@@ -86,7 +86,7 @@ const addnodeHead = `<nodename> [<fencearg>=<value>]...
  -f --fence_type    Type of fencing to use
 `
 
-func addnodeTail(f form) string {
+func addnodeTail(f compatMode) string {
 	first, second := "newnode1 -n 1 -f manual ipaddr=newnode", "newnode2 -n 2 -f apc -o- newnode.temp.net port=1"
 	if f.distributes {
 		first, second = "-n 1 -f manual ipaddr=newnode", "-n 2 -f apc -o- newnode.temp.net port=1"

@@ -45,10 +45,10 @@ const (
 // notValid is a validation failure with its exit status and its message (words), which may be empty.
 type notValid struct {
 	status int
-	words  string
+	text   string
 }
 
-func (n *notValid) Error() string { return n.words }
+func (n *notValid) Error() string { return n.text }
 
 // validation is one run of ccs_config_validate.
 type validation struct {
@@ -85,8 +85,8 @@ func (c *command) validate(ctx context.Context, args []string) int {
 	v.verbose, v.quiet = v.has('v'), v.has('q')
 	err := v.run(ctx)
 	if n, ok := errors.AsType[*notValid](err); ok {
-		if n.words != "" {
-			fmt.Fprintln(c.stderr, n.words)
+		if n.text != "" {
+			fmt.Fprintln(c.stderr, n.text)
 		}
 		return n.status
 	}
@@ -110,7 +110,7 @@ func (v *validation) clash(letter byte) string {
 	return ""
 }
 
-func (v *validation) say(format string, args ...any) {
+func (v *validation) report(format string, args ...any) {
 	if v.verbose {
 		fmt.Fprintf(v.c.stdout, format+"\n", args...)
 	}
@@ -136,14 +136,14 @@ func (v *validation) run(ctx context.Context) error {
 	if _, err := temp.Write(text); err != nil {
 		return &notValid{unable, "Unable to create temporary file"}
 	}
-	v.say("Configuration stored in temporary file")
+	v.report("Configuration stored in temporary file")
 	if !v.has('u') {
 		// This message exists only for compatibility. The schema is built in and needs no update.
-		v.say("Updating relaxng schema")
+		v.report("Updating relaxng schema")
 	}
-	v.say("Validating..")
+	v.report("Validating..")
 	err = v.judge(ctx, text)
-	v.say("Validation completed")
+	v.report("Validation completed")
 	return err
 }
 
@@ -155,7 +155,7 @@ func (v *validation) temporary() (*os.File, error) {
 		if err != nil {
 			return nil, &notValid{unable, "Unable to create temporary file"}
 		}
-		v.say("Creating temporary file: %s", f.Name())
+		v.report("Creating temporary file: %s", f.Name())
 		return f, nil
 	}
 	// Use O_EXCL, because another user could create a symlink at path at any time.
@@ -167,7 +167,7 @@ func (v *validation) temporary() (*os.File, error) {
 	if errors.Is(err, os.ErrExist) {
 		return nil, &notValid{unable, fmt.Sprintf("Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", path)}
 	}
-	v.say("Creating temporary file: %s", path)
+	v.report("Creating temporary file: %s", path)
 	if err != nil {
 		return nil, &notValid{unable, "Unable to create temporary file"}
 	}
@@ -187,7 +187,7 @@ func (v *validation) load(ctx context.Context) ([]byte, error) {
 	if !ok {
 		loader = "xmlconfig"
 	}
-	v.say("Config interface set to: %s", loader)
+	v.report("Config interface set to: %s", loader)
 	if loader != "xmlconfig" {
 		return nil, fmt.Errorf("unknown configuration loader %q", loader)
 	}
@@ -219,7 +219,7 @@ func (v *validation) judge(ctx context.Context, text []byte) error {
 	if !faults.Pushable() {
 		// Check again with the active configuration, because a fault that is already in the active
 		// configuration may be tolerated. Without a running cluster, no such exception applies.
-		if active, err := v.c.inForce(ctx); err == nil {
+		if active, err := v.c.activeConfig(ctx); err == nil {
 			faults, _ = confcheck.Remote.Check(ctx, confcheck.Proposal{Next: doc, Active: active})
 		}
 	}
@@ -245,17 +245,17 @@ func (v *validation) newer(root conf.Element) error {
 	if old == 0 {
 		return nil
 	}
-	loud := func(words string) string {
+	loud := func(text string) string {
 		if v.quiet {
 			return ""
 		}
-		return words
+		return text
 	}
 	text, ok := root.Attr("config_version")
 	if !ok || strings.Trim(text, "0123456789") != "" || text == "" {
 		return &notValid{noVersion, loud("Error: Unable to determine new config version!")}
 	}
-	v.say("Old version: %d New version: %s", old, text)
+	v.report("Old version: %d New version: %s", old, text)
 	if conf.Atoi(text) <= old {
 		return &notValid{oldFile, loud("Error: Configuration version is older than running config!")}
 	}

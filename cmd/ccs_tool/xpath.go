@@ -23,7 +23,7 @@ func selectFull(root conf.Element, path string) (value string, err error) {
 		}
 	}()
 	// Without the parentheses, the XPath library ignores any text after a complete path.
-	expr, err := xpath.Compile("(" + attributePlace.ReplaceAllString(path, "$1[position()=$2]") + ")")
+	expr, err := xpath.Compile("(" + attributePosition.ReplaceAllString(path, "$1[position()=$2]") + ")")
 	if err != nil {
 		return "", &badPath{path}
 	}
@@ -54,9 +54,9 @@ func selectFull(root conf.Element, path string) (value string, err error) {
 	return "", errNoData
 }
 
-// attributePlace matches a positional predicate on attributes, such as @*[2]. The XPath library supports such
+// attributePosition matches a positional predicate on attributes, such as @*[2]. The XPath library supports such
 // a predicate only in the form [position()=2].
-var attributePlace = regexp.MustCompile(`((?:@|attribute::)(?:\*|[\w.-]+))\[\s*(\d+|last\(\))\s*\]`)
+var attributePosition = regexp.MustCompile(`((?:@|attribute::)(?:\*|[\w.-]+))\[\s*(\d+|last\(\))\s*\]`)
 
 // first returns the result that comes first in document order, or nil if there is none. The XPath library
 // uses a different order for unions and for the preceding and ancestor axes.
@@ -77,7 +77,7 @@ type node struct {
 	attrs    []conf.Attr
 	parent   *node
 	children []*node
-	place    int // index among the parent's children
+	position int // index among the parent's children
 	order    int // position in document order; 0 is the document node
 }
 
@@ -91,7 +91,7 @@ func tree(root conf.Element) *node {
 // add appends e and its descendants to parent. It numbers them in document order, starting at `order`, and
 // returns the next free number.
 func add(parent *node, e conf.Element, order int) int {
-	n := &node{name: e.Name(), attrs: e.Attrs(), parent: parent, place: len(parent.children), order: order}
+	n := &node{name: e.Name(), attrs: e.Attrs(), parent: parent, position: len(parent.children), order: order}
 	parent.children = append(parent.children, n)
 	order = n.breakLine(order + 1)
 	for _, c := range e.Elements() {
@@ -102,7 +102,7 @@ func add(parent *node, e conf.Element, order int) int {
 
 // breakLine appends the newline text node that follows a tag, and returns the next free order number.
 func (n *node) breakLine(order int) int {
-	n.children = append(n.children, &node{text: true, parent: n, place: len(n.children), order: order})
+	n.children = append(n.children, &node{text: true, parent: n, position: len(n.children), order: order})
 	return order + 1
 }
 
@@ -195,7 +195,7 @@ func (n *navigator) MoveToFirst() bool {
 	if n.attr > 0 {
 		return n.sibling(1 - n.attr)
 	}
-	return n.sibling(-n.at.place)
+	return n.sibling(-n.at.position)
 }
 
 func (n *navigator) MoveToNext() bool { return n.sibling(1) }
@@ -216,7 +216,7 @@ func (n *navigator) sibling(by int) bool {
 	if n.at.parent == nil {
 		return false
 	}
-	to := n.at.place + by
+	to := n.at.position + by
 	if by == 0 || to < 0 || to >= len(n.at.parent.children) {
 		return false
 	}

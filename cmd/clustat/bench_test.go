@@ -38,7 +38,7 @@ func BenchmarkRender(b *testing.B) {
 	for _, size := range sizes {
 		st := sized(size.nodes, size.services)
 		for name, opts := range map[string]options{"text": {}, "long": {long: true}, "xml": {xml: true}, "json": {json: true}} {
-			opts.columns, opts.form = 80, formOf(cluster.Release318)
+			opts.columns, opts.compat = 80, compatOf(cluster.Release318)
 			b.Run(fmt.Sprintf("%s/nodes=%d/services=%d", name, size.nodes, size.services), func(b *testing.B) {
 				b.ReportAllocs()
 				var out bytes.Buffer
@@ -52,11 +52,11 @@ func BenchmarkRender(b *testing.B) {
 }
 
 // binary builds the program in a folder as it is installed.
-func binary(t testing.TB, folder string) string {
+func binary(t testing.TB, dir string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "clustat")
 	build := exec.Command("go", "build", "-tags", "urfave_cli_no_docs", "-trimpath", "-ldflags", "-s -w", "-o", path, ".")
-	build.Dir, build.Env = folder, append(os.Environ(), "CGO_ENABLED=0")
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}

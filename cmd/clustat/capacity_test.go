@@ -10,7 +10,7 @@ import (
 func TestCapacityIsShown(t *testing.T) {
 	st := cluster.Status{Manager: cluster.Manager{Running: true},
 		Members:    []cluster.Member{{Name: "n1", ID: 1, Capacity: &cluster.Capacity{Usable: 100}}},
-		Services:   []cluster.Service{{Name: "vm:db", Size: cluster.Size{Memory: 200}, AwaitsRoom: true, Incident: &cluster.Incident{Kind: cluster.IncidentDown, Cause: "no room"}}},
+		Services:   []cluster.Service{{Name: "vm:db", Size: cluster.Size{Memory: 200}, AwaitsCapacity: true, Incident: &cluster.Incident{Kind: cluster.IncidentDown, Cause: "no room"}}},
 		Violations: []cluster.Violation{{Group: "dns", Node: 1, Services: []string{"vm:a", "vm:b"}}}}
 	var out strings.Builder
 	renderJSON(&out, st, options{})

@@ -110,12 +110,12 @@ func TestCapturedXML(t *testing.T) {
 				st.Services = append(st.Services, cluster.Service{Name: g.Name, State: g.State, Flags: g.Flags, Owner: ids[g.Owner],
 					LastOwner: ids[g.LastOwner], Restarts: g.Restarts, LastTransition: g.Transition})
 			}
-			form := formOf(cluster.Release318)
+			mode := compatOf(cluster.Release318)
 			if !strings.Contains(text, "flags_str") {
-				form = formOf(cluster.Release2)
+				mode = compatOf(cluster.Release2)
 			}
 			var out bytes.Buffer
-			render(&out, st, options{xml: true, columns: 80, form: form}, time.Unix(0, 0).UTC())
+			render(&out, st, options{xml: true, columns: 80, compat: mode}, time.Unix(0, 0).UTC())
 
 			// Their clocks' zones are not known, only that a zone is made of
 			// quarters of an hour. The names in some are not the real ones,
@@ -174,7 +174,7 @@ func TestCapturedText(t *testing.T) {
 			st.Manager.Running = true
 			ids := map[string]cluster.NodeID{"none": 0}
 			now := time.Unix(0, 0).UTC()
-			opts := options{columns: 80, form: formOf(cluster.Release318)}
+			opts := options{columns: 80, compat: compatOf(cluster.Release318)}
 			var want []string
 			for line := range strings.Lines(text) {
 				line = strings.TrimRight(line, " \n")

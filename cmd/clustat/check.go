@@ -30,7 +30,7 @@ func (c *command) check(ctx context.Context) int {
 	if err != nil {
 		return c.checkResult(checkUnknown, "cannot contact cmand: "+wire.SystemError(err), "")
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	report, err := wire.New("").Protection(ctx)
 	found := checkProblems(st, report)

@@ -27,24 +27,24 @@ func one() cluster.Status {
 
 func fixed() *command {
 	return &command{version: "9", now: func() time.Time { return time.Unix(1262304000, 0).UTC() },
-		form: formOf(cluster.Release318), root: true, patience: 10 * time.Second}
+		compat: compatOf(cluster.Release318), root: true, timeout: 10 * time.Second}
 }
 
 func TestNodesWithoutMemberList(t *testing.T) {
 	st := one()
 	st.Members = nil
 	serve(t, fakeCmand{status: st})
-	const words = "Resource Group Manager not running; no service information available.\n\nMembership information not available\n"
-	if got := runOn(t, fixed(), "pipe"); !strings.Contains(got.stdout, "Member Status: Quorate\n\n"+words) || got.exit != 0 {
-		t.Errorf("clustat = %+v; want %q and 0", got, words)
+	const text = "Resource Group Manager not running; no service information available.\n\nMembership information not available\n"
+	if got := runOn(t, fixed(), "pipe"); !strings.Contains(got.stdout, "Member Status: Quorate\n\n"+text) || got.exit != 0 {
+		t.Errorf("clustat = %+v; want %q and 0", got, text)
 	}
 	if got := runOn(t, fixed(), "pipe", "-m", "node1"); got.stdout != "Membership information not available\n" || got.exit != 255 {
 		t.Errorf("clustat -m = %+v; want a line and 255", got)
 	}
 	st.Services = nil
 	serve(t, fakeCmand{status: st})
-	if got := runOn(t, fixed(), "pipe"); !strings.HasSuffix(got.stdout, words) || got.exit != 0 {
-		t.Errorf("clustat without services = %+v; want %q and 0", got, words)
+	if got := runOn(t, fixed(), "pipe"); !strings.HasSuffix(got.stdout, text) || got.exit != 0 {
+		t.Errorf("clustat without services = %+v; want %q and 0", got, text)
 	}
 	if got := runOn(t, fixed(), "pipe", "-x", "-m", "node1"); !strings.Contains(got.stdout, "  <nodes/>\n") || got.exit != 255 {
 		t.Errorf("clustat -x -m = %+v; want <nodes/> and 255", got)

@@ -267,8 +267,8 @@ func runOn(t *testing.T, c *command, width string, args ...string) result {
 func TestSameAsTheOriginal(t *testing.T) {
 	wiretest.Originals(t, "clustat", []wiretest.Original{
 		{Version: "3.1.8"},
-		{Compat: "6.0", Version: "3.0.12", Folder: "clustat-3.0"},
-		{Compat: "5.2", Version: "2.03.05", Folder: "clustat-2"},
+		{Compat: "6.0", Version: "3.0.12", Dir: "clustat-3.0"},
+		{Compat: "5.2", Version: "2.03.05", Dir: "clustat-2"},
 	}, check)
 }
 
@@ -299,7 +299,7 @@ func check(t *testing.T, o wiretest.Original, text map[string]string) {
 		args = append(args, strings.TrimSuffix(line, "\n"))
 	}
 	c := &command{version: o.Version, now: func() time.Time { return time.Unix(g.Now, 0).UTC() },
-		form: formFor(o.Compat), root: g.RunAsRoot, patience: 10 * time.Second}
+		compat: compatFor(o.Compat), root: g.RunAsRoot, timeout: 10 * time.Second}
 	got := runOn(t, c, strings.TrimSpace(text["width"]), args...)
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(result{})); diff != "" {
 		t.Errorf("clustat %q differs (-original +ours):\n%s", args, diff)

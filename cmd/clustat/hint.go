@@ -12,7 +12,7 @@ import (
 // resolveNames lets a user on a terminal name a VM without its type, and a node by its short form. It says what
 // does not exist, and what is ignored. Scripts get the behaviour of RHCS.
 func (c *command) resolveNames(st cluster.Status, in *invocation) {
-	if !getopt.IsTerminal(c.stdout) || c.form.release != cluster.Release318 {
+	if !getopt.IsTerminal(c.stdout) || c.compat.release != cluster.Release318 {
 		return
 	}
 	if in.operand != "" {

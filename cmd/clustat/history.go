@@ -23,7 +23,7 @@ func (c *command) history(st cluster.Status, opts options) int {
 	if opts.service != nil {
 		service = *opts.service
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.patience)
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
 	entries, err := wire.New("").History(ctx, service)
 	switch {

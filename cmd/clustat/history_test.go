@@ -88,7 +88,7 @@ func TestAlarmOnAWatchedScreen(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	c := fixed()
 	c.stdout, c.stderr = &stdout, &stderr
-	c.round(st, options{columns: 80, form: c.form, watch: true}, "")
+	c.round(st, options{columns: 80, compat: c.compat, watch: true}, "")
 	if !strings.HasSuffix(stdout.String(), "\n\n *** vm:web is active on node1 and unknown (split brain) ***\n") || stderr.Len() > 0 {
 		t.Errorf("stdout %q, stderr %q", stdout.String(), stderr.String())
 	}

@@ -4,7 +4,7 @@
 // (`clustat: ...`), `Could not connect to CMAN: ...` and warnings go to stderr. An example of a warning is a
 // service that is active on several nodes.
 //
-// RHCS_COMPAT selects the RHEL release whose output is emulated (form.go).
+// RHCS_COMPAT selects the RHEL release whose output is emulated (compat.go).
 //
 // The exit status is normally 0, even after an invalid option. It is 1 if cmand cannot be reached, if -Q
 // finds the cluster inquorate, or if -m finds the member offline. With -s, the exit status is the number of
@@ -37,7 +37,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	c := &command{stdin: os.Stdin, stdout: stdout, stderr: stderr, now: time.Now, version: version,
-		form: formFor(os.Getenv("RHCS_COMPAT")), root: os.Geteuid() == 0, patience: 10 * time.Second}
+		compat: compatFor(os.Getenv("RHCS_COMPAT")), root: os.Geteuid() == 0, timeout: 10 * time.Second}
 	return getopt.Run(&help, args, stdout, stderr, c.run)
 }
 
@@ -47,9 +47,9 @@ type command struct {
 	stdout, stderr io.Writer
 	now            func() time.Time
 	version        string
-	form           form
+	compat         compatMode
 	root           bool          // the user is root; other users are not shown the configured node list
-	patience       time.Duration // timeout for requests to cmand
+	timeout        time.Duration // timeout for requests to cmand
 }
 
 // invocation is the parsed command line.
@@ -78,9 +78,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 	if in.ended {
 		return in.exit
 	}
-	words := fmt.Sprintf("%s version %s\n", filepath.Base(args[0]), c.version)
-	if in.query == 'v' && !c.form.asksForVersion {
-		io.WriteString(c.stdout, words)
+	text := fmt.Sprintf("%s version %s\n", filepath.Base(args[0]), c.version)
+	if in.query == 'v' && !c.compat.asksForVersion {
+		io.WriteString(c.stdout, text)
 		return 0
 	}
 	if in.snmp {
@@ -92,7 +92,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	}
 	switch in.query {
 	case 'v':
-		io.WriteString(c.stdout, words)
+		io.WriteString(c.stdout, text)
 		return 0
 	case 'Q':
 		if st.Quorate {
@@ -122,7 +122,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 
 // parse processes the options in order. As in RHCS, some options make the command exit immediately.
 func (c *command) parse(args []string) invocation {
-	in := invocation{options: options{form: c.form, user: !c.root}}
+	in := invocation{options: options{compat: c.compat, user: !c.root}}
 	end := func(exit int) invocation {
 		in.ended, in.exit = true, exit
 		return in
@@ -130,7 +130,7 @@ func (c *command) parse(args []string) invocation {
 	for opt, err := range getopt.Parse(args[1:], letters, long...) {
 		if err != nil {
 			fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
-			fmt.Fprintf(c.stdout, c.form.usage, filepath.Base(args[0]))
+			fmt.Fprintf(c.stdout, c.compat.usage, filepath.Base(args[0]))
 			getopt.Hint(c.stderr, "%s --help lists all options.", filepath.Base(args[0]))
 			return end(0)
 		}
@@ -171,7 +171,7 @@ func (c *command) parse(args []string) invocation {
 			}
 			in.xml = true
 		case 'h', '?':
-			fmt.Fprintf(c.stdout, c.form.usage, filepath.Base(args[0]))
+			fmt.Fprintf(c.stdout, c.compat.usage, filepath.Base(args[0]))
 			return end(0)
 		}
 	}

@@ -8,5 +8,5 @@ import (
 )
 
 func TestOptionsAreTheSameEverywhere(t *testing.T) {
-	wiretest.Options(t, "clustat", letters, long, formOf(cluster.Release318).usage, "h", "check", "history", "json", "snmp", "watch")
+	wiretest.Options(t, "clustat", letters, long, compatOf(cluster.Release318).usage, "h", "check", "history", "json", "snmp", "watch")
 }

@@ -35,7 +35,7 @@ func newView(st cluster.Status, opts options) view {
 		v.services = sorted(st.Services)
 		v.complete = len(v.services) > 0
 	}
-	if opts.fast && opts.form.fastList || opts.user || !st.ConfigReadable {
+	if opts.fast && opts.compat.fastList || opts.user || !st.ConfigReadable {
 		for _, m := range st.Members {
 			if m.Known {
 				v.entries = append(v.entries, entry{Member: m})

@@ -21,7 +21,7 @@ type options struct {
 	user     bool // the user is not root, so members are listed as corosync reports them
 	columns  int
 	terminal bool // stdout is a terminal
-	form     form
+	compat   compatMode
 }
 
 // notFound is the exit status if the named member or service does not exist.
@@ -49,9 +49,9 @@ func refusals(w io.Writer, st cluster.Status, opts options) {
 	switch m := st.Manager; {
 	case opts.member != nil || !m.Running:
 	case m.ServiceRefusal != cluster.Success:
-		fmt.Fprintf(w, "Service states unavailable: %s\n", opts.form.release.Words(m.ServiceRefusal))
+		fmt.Fprintf(w, "Service states unavailable: %s\n", opts.compat.release.Message(m.ServiceRefusal))
 	case m.MemberRefusal != cluster.Success && len(st.Services) > 0:
-		fmt.Fprintf(w, "Member states unavailable: %s\n", opts.form.release.Words(m.MemberRefusal))
+		fmt.Fprintf(w, "Member states unavailable: %s\n", opts.compat.release.Message(m.MemberRefusal))
 	}
 }
 
@@ -115,8 +115,8 @@ func serviceStatus(s *cluster.Service) int {
 	return int(uint8(s.State))
 }
 
-// managerWord returns the Status column's label for e's resource manager, or "" if none is running.
-func (v view) managerWord(e entry) string {
+// managerLabel returns the Status column's label for e's resource manager, or "" if none is running.
+func (v view) managerLabel(e entry) string {
 	switch {
 	case !e.Manager:
 		return ""

@@ -20,7 +20,7 @@ import (
 
 // ask requests the status from cmand, with c.patience as the timeout.
 func (c *command) ask() (cluster.Status, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.patience)
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
 	return wire.New("").Status(ctx)
 }

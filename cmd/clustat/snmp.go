@@ -76,7 +76,7 @@ func (c *command) snmp(ctx context.Context) int {
 // objects queries cmand and returns the MIB's values. If cmand does not respond, the values describe a
 // stopped cluster.
 func (c *command) objects(ctx context.Context) []object {
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	client := wire.New("")
 	st, err := client.Status(ctx)
@@ -101,12 +101,12 @@ func mib(st cluster.Status, votes cluster.VoteTable, stopped bool) []object {
 	on := map[cluster.NodeID][]string{} // names of the running services, by owner
 	for _, s := range st.Services {
 		name := strings.TrimPrefix(s.Name, "service:")
-		code, words, owner := 1, "stopped", ""
+		code, text, owner := 1, "stopped", ""
 		switch {
 		case s.State == cluster.Failed:
-			code, words, failed = 2, "failed", append(failed, name)
+			code, text, failed = 2, "failed", append(failed, name)
 		case s.State == cluster.Started || s.State == cluster.Migrating:
-			code, words, running = 0, "running", append(running, name)
+			code, text, running = 0, "running", append(running, name)
 			owner = st.NodeName(s.Owner, "unknown")
 			on[s.Owner] = append(on[s.Owner], name)
 		default:
@@ -117,7 +117,7 @@ func mib(st cluster.Status, votes cluster.VoteTable, stopped bool) []object {
 			mode = "manual"
 		}
 		services = append(services, name)
-		for i, value := range []any{name, code, words, mode, owner} {
+		for i, value := range []any{name, code, text, mode, owner} {
 			add(fmt.Sprintf(".3.2.1.%d%s", i+1, index(name)), value)
 		}
 	}
@@ -125,19 +125,19 @@ func mib(st cluster.Status, votes cluster.VoteTable, stopped bool) []object {
 		if m.QuorumDevice {
 			continue
 		}
-		code, words := 0, "Participating in cluster"
+		code, text := 0, "Participating in cluster"
 		switch {
 		case !m.Online:
-			code, words = 2, "Not running"
+			code, text = 2, "Not running"
 		case !m.Manager:
-			code, words = 1, "Running, but not participating in cluster"
+			code, text = 1, "Running, but not participating in cluster"
 		}
 		if nodes = append(nodes, m.Name); code == 0 {
 			available = append(available, m.Name)
 		} else {
 			missing = append(missing, m.Name)
 		}
-		for i, value := range []any{m.Name, code, words, len(on[m.ID]), list(on[m.ID])} {
+		for i, value := range []any{m.Name, code, text, len(on[m.ID]), list(on[m.ID])} {
 			add(fmt.Sprintf(".3.1.1.%d%s", i+1, index(m.Name)), value)
 		}
 	}
@@ -145,9 +145,9 @@ func mib(st cluster.Status, votes cluster.VoteTable, stopped bool) []object {
 	if st.Quorate {
 		quorate = 1
 	}
-	code, words := state(stopped, st.Quorate, failed, missing, ended)
+	code, message := state(stopped, st.Quorate, failed, missing, ended)
 	add(".1.1.0", 1)
-	for i, value := range []any{st.Cluster.Name, code, words, votes.Quorum, votes.Total, quorate, len(nodes), list(nodes), len(available), list(available),
+	for i, value := range []any{st.Cluster.Name, code, message, votes.Quorum, votes.Total, quorate, len(nodes), list(nodes), len(available), list(available),
 		len(missing), list(missing), len(services), list(services), len(running), list(running), len(ended), list(ended), len(failed), list(failed)} {
 		add(fmt.Sprintf(".2.%d.0", i+1), value)
 	}

@@ -137,12 +137,12 @@ pass_persist %s %s --snmp
 	if err := agent.Start(); err != nil {
 		t.Fatal(err)
 	}
-	lines, said := bufio.NewScanner(log), ""
-	for !strings.Contains(said, "NET-SNMP version") { // which it says when it listens
+	lines, output := bufio.NewScanner(log), ""
+	for !strings.Contains(output, "NET-SNMP version") { // which it says when it listens
 		if !lines.Scan() {
-			t.Fatalf("snmpd ends: %v\n%s", agent.Wait(), said)
+			t.Fatalf("snmpd ends: %v\n%s", agent.Wait(), output)
 		}
-		said += lines.Text() + "\n"
+		output += lines.Text() + "\n"
 	}
 	drained := make(chan struct{})
 	go func() {

@@ -28,7 +28,7 @@ func renderText(w io.Writer, st cluster.Status, v view, opts options, now time.T
 	switch {
 	case v.complete:
 		status = textServices(w, v, opts, now.Location())
-	case opts.form.needsStates && (opts.member == nil || opts.service != nil):
+	case opts.compat.needsStates && (opts.member == nil || opts.service != nil):
 		status = notFound
 	}
 	if opts.watch {
@@ -58,7 +58,7 @@ func textMembers(w io.Writer, v view, opts options) int {
 		switch e := v.member(*opts.member); {
 		case e != nil:
 			status, shown = memberStatus(e), []entry{*e}
-		case !opts.form.headingFirst:
+		case !opts.compat.headingFirst:
 			return notFound
 		}
 	}
@@ -71,7 +71,7 @@ func textMembers(w io.Writer, v view, opts options) int {
 			fmt.Fprintf(w, " %s %4d %s\n", field(e.Name, width), e.ID, v.statusColumn(e))
 		}
 	}
-	if opts.member == nil || opts.form.headingFirst {
+	if opts.member == nil || opts.compat.headingFirst {
 		fmt.Fprintln(w)
 	}
 	return status
@@ -89,7 +89,7 @@ func (v view) statusColumn(e entry) string {
 	if e.estranged {
 		words = append(words, "Estranged")
 	}
-	if word := v.managerWord(e); word != "" {
+	if word := v.managerLabel(e); word != "" {
 		words = append(words, word)
 	}
 	if e.quorumDisk {
@@ -118,18 +118,18 @@ func textServices(w io.Writer, v view, opts options, zone *time.Location) int {
 		line("Service Name", "Owner (Last)", "State")
 		line("------- ----", "----- ------", "-----")
 	}
-	if !opts.long && (opts.service == nil || opts.form.headingFirst) {
+	if !opts.long && (opts.service == nil || opts.compat.headingFirst) {
 		heading()
 	}
 	shown, status := v.asked(opts)
 	for _, s := range shown {
-		if opts.service != nil && !opts.form.headingFirst {
+		if opts.service != nil && !opts.compat.headingFirst {
 			heading()
 		}
 		if opts.long {
-			v.long(w, s, opts.form.flags, zone)
+			v.long(w, s, opts.compat.flags, zone)
 		} else {
-			line(s.Name, v.owner(s, width), stateField(s, opts.form.flags))
+			line(s.Name, v.owner(s, width), stateField(s, opts.compat.flags))
 		}
 	}
 	return status

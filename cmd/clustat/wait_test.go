@@ -50,7 +50,7 @@ func TestHungCmand(t *testing.T) {
 		hang(t, beginning)
 		for _, args := range [][]string{nil, {"-x"}, {"-Q"}, {"-I"}, {"-i", "1"}, {"-s", "web"}, {"--json"}} {
 			c := fixed()
-			c.patience = 50 * time.Millisecond
+			c.timeout = 50 * time.Millisecond
 			if got := runOn(t, c, "pipe", args...); got != want {
 				t.Errorf("clustat %q = %+v; want %+v", args, got, want)
 			}
@@ -87,7 +87,7 @@ func (s *slow) Status(ctx context.Context) (cluster.Status, error) {
 func TestIntervalGoesOnWithoutCmand(t *testing.T) {
 	serve(t, &slow{fakeCmand: fakeCmand{status: one()}})
 	c := fixed()
-	c.patience = time.Second
+	c.timeout = time.Second
 	got := runOn(t, c, "pipe", "-i", "1")
 	rounds := strings.Split(got.stdout, "Cluster Status for alpha")[1:]
 	if len(rounds) < 3 || got.exit != 0 || got.stderr != "Timed out waiting for a response from Resource Group Manager\n" {

@@ -59,7 +59,7 @@ func TestWidths(t *testing.T) {
 			service(svc.Name, owner, svc.State.String())
 		}
 		var got bytes.Buffer
-		if exit := render(&got, st, options{columns: columns, form: formOf(cluster.Release318)}, time.Unix(0, 0).UTC()); exit != 0 {
+		if exit := render(&got, st, options{columns: columns, compat: compatOf(cluster.Release318)}, time.Unix(0, 0).UTC()); exit != 0 {
 			t.Fatalf("%d columns: exit status %d", columns, exit)
 		}
 		_, text, _ := strings.Cut(got.String(), "\n\n")

@@ -78,7 +78,7 @@ func xmlGroups(w io.Writer, v view, opts options, zone *time.Location) int {
 	fmt.Fprintln(w, "  <groups>")
 	for _, s := range shown {
 		flags := "  " // RHCS printed two spaces in place of the flags
-		if opts.form.xmlFlags {
+		if opts.compat.xmlFlags {
 			flags = fmt.Sprintf(" flags=\"%d\" flags_str=\"%s\" ", uint32(s.Flags), strings.Join(s.Flags.Names(), " "))
 		}
 		fmt.Fprintf(w, "    <group name=\"%s\" state=\"%d\" state_str=\"%s\"%sowner=\"%s\" last_owner=\"%s\" restarts=\"%d\" last_transition=\"%d\" last_transition_str=\"%s\"/>\n",

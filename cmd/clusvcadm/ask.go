@@ -31,33 +31,33 @@ func (c *command) ask(ctx context.Context, q options) int {
 			return 1
 		}
 		a.Target, name = m.ID, m.Name
-		if q.verb == cluster.Migrate && !m.Online && c.form.checksOnline {
+		if q.verb == cluster.Migrate && !m.Online && c.compat.checksOnline {
 			fmt.Fprintf(c.stdout, "'%s' is offline\n", name)
 			return 1
 		}
 	}
-	words := progress(q, name)
+	text := progress(q, name)
 	switch {
 	case q.dryRun:
-		return c.try(ctx, a, st, words)
+		return c.try(ctx, a, st, text)
 	case q.whole():
 		return c.drain(ctx, a, st, name)
 	}
-	fmt.Fprint(c.stdout, words)
+	fmt.Fprint(c.stdout, text)
 	if !st.Manager.Running {
 		fmt.Fprintln(c.stdout, "Could not connect to resource group manager")
 		return 1
 	}
 	end := func() {}
 	if q.verb == cluster.Migrate {
-		end = c.follow(ctx, words, q.service)
+		end = c.follow(ctx, text, q.service)
 	}
 	answer, err := c.client.Act(ctx, a)
 	end()
 	if err != nil {
 		return c.noAnswer(err)
 	}
-	fmt.Fprintln(c.stdout, c.form.release.Words(answer.Result))
+	fmt.Fprintln(c.stdout, c.compat.release.Message(answer.Result))
 	if answer.Result == cluster.Success && (q.verb == cluster.Enable || q.verb == cluster.Relocate) {
 		warning := ""
 		if a.Target != 0 && a.Target != answer.Owner {
@@ -86,7 +86,7 @@ func (c *command) explain(answer wire.Answer) {
 
 // hint prints a line if stderr is a terminal and no older release is emulated.
 func (c *command) hint(format string, args ...any) {
-	if c.form.release == cluster.Release318 {
+	if c.compat.release == cluster.Release318 {
 		getopt.Hint(c.stderr, format, args...)
 	}
 }
@@ -113,7 +113,7 @@ func idle(a wire.Action, st cluster.Status) string {
 
 // status requests the cluster status, with c.patience as the timeout.
 func (c *command) status(ctx context.Context) (cluster.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	return c.client.Status(ctx)
 }

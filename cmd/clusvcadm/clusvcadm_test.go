@@ -20,7 +20,7 @@ func TestTarget(t *testing.T) {
 		members string // id=name, in list order
 		typed   string
 		found   string // empty: refused
-		said    string
+		output  string
 	}{
 		"whole name":                     {"1=node1 2=node2", "node2", "node2", ""},
 		"whole name in another case":     {"1=node1 2=node2", "NODE2", "NODE2", ""},
@@ -40,8 +40,8 @@ func TestTarget(t *testing.T) {
 			}
 			var out bytes.Buffer
 			m, ok := (&command{stdout: &out}).target(cluster.Status{Members: members}, c.typed, false)
-			if ok != (c.found != "") || ok && m.Name != c.found || out.String() != c.said {
-				t.Errorf("target(%q) = %q, %v, saying %q; want %q, saying %q", c.typed, m.Name, ok, out.String(), c.found, c.said)
+			if ok != (c.found != "") || ok && m.Name != c.found || out.String() != c.output {
+				t.Errorf("target(%q) = %q, %v, saying %q; want %q, saying %q", c.typed, m.Name, ok, out.String(), c.found, c.output)
 			}
 		})
 	}
@@ -52,15 +52,15 @@ func TestOrdinaryUserIsDenied(t *testing.T) {
 	fake.Rgmanager.Reachable = true
 	wiretest.Serve(t, fake, false)
 	for _, c := range []struct {
-		option, said string
-		exit         int
+		option, output string
+		exit           int
 	}{
 		{"-e", "Local machine trying to enable service:web...Permission denied\n", 238},
 		{"-l", "Lock operation failed\n", 1},
 		{"-S", "Resource groups unlocked\n", 0},
 	} {
-		if got := clusvcadm(c.option, "web"); got != (result{c.said, "", c.exit}) {
-			t.Errorf("clusvcadm %s = %+v; want %q and %d", c.option, got, c.said, c.exit)
+		if got := clusvcadm(c.option, "web"); got != (result{c.output, "", c.exit}) {
+			t.Errorf("clusvcadm %s = %+v; want %q and %d", c.option, got, c.output, c.exit)
 		}
 	}
 	if asked := fake.seen(); asked != nil {
@@ -71,7 +71,7 @@ func TestOrdinaryUserIsDenied(t *testing.T) {
 // (docs/dev/rhcs/clusvcadm.md, "RHEL 5 differences"), "root"
 func TestRelease2IsForRootAlone(t *testing.T) {
 	c := fixed()
-	c.form, c.root = formOf(cluster.Release2), false
+	c.compat, c.root = compatOf(cluster.Release2), false
 	want := result{"", "clusvcadm must be run as the root user.\n", 1}
 	for _, args := range [][]string{{"-h"}, {"-v"}, {"-z"}, {"-e", "web"}} {
 		if got := runAs(c, args...); got != want {
@@ -96,7 +96,7 @@ func TestHungCmand(t *testing.T) {
 		"-e": "Could not connect to cluster service\n",
 	} {
 		c := fixed()
-		c.patience = 50 * time.Millisecond
+		c.timeout = 50 * time.Millisecond
 		if got := runAs(c, option, "web"); got != (result{want, "", 1}) {
 			t.Errorf("clusvcadm %s = %+v; want %q and 1", option, got, want)
 		}
@@ -116,7 +116,7 @@ func TestHungLock(t *testing.T) {
 	h.Rgmanager.Reachable = true
 	serve(t, h)
 	c := fixed()
-	c.patience = 50 * time.Millisecond
+	c.timeout = 50 * time.Millisecond
 	if got, want := runAs(c, "-l"), (result{"Receive failed\nLock operation failed\n", "", 1}); got != want {
 		t.Errorf("clusvcadm -l = %+v; want %+v", got, want)
 	}

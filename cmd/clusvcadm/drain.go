@@ -59,7 +59,7 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 
 // drained prints the result of a drain or undrain.
 func (c *command) drained(a wire.Action, answer wire.Answer, name string) {
-	switch result := c.form.release.Words(answer.Result); {
+	switch result := c.compat.release.Message(answer.Result); {
 	case answer.Result == cluster.Success && a.Verb == cluster.Drain:
 		fmt.Fprintf(c.stdout, "%s is drained: no service will start on it until you run clusvcadm --undrain\n", name)
 	case answer.Result == cluster.Success:

@@ -177,7 +177,7 @@ func serve(t *testing.T, b wire.Backend) { wiretest.Serve(t, b, true) }
 // fixed is root's command in the form of 3.1.8, on the socket that
 // CMAND_SOCKET names.
 func fixed() *command {
-	return &command{client: wire.New(""), version: "9", form: formOf(cluster.Release318), root: true, patience: 5 * time.Second}
+	return &command{client: wire.New(""), version: "9", compat: compatOf(cluster.Release318), root: true, timeout: 5 * time.Second}
 }
 
 func clusvcadm(args ...string) result { return runAs(fixed(), args...) }
@@ -192,8 +192,8 @@ func runAs(c *command, args ...string) result {
 func TestSameAsTheOriginal(t *testing.T) {
 	wiretest.Originals(t, "clusvcadm", []wiretest.Original{
 		{Version: "3.1.8"},
-		{Compat: "6.0", Version: "3.0.12", Folder: "clusvcadm-3.0"},
-		{Compat: "5", Version: "2.03.05", Folder: "clusvcadm-2"},
+		{Compat: "6.0", Version: "3.0.12", Dir: "clusvcadm-3.0"},
+		{Compat: "5", Version: "2.03.05", Dir: "clusvcadm-2"},
 	}, check)
 }
 
@@ -224,7 +224,7 @@ func check(t *testing.T, o wiretest.Original, text map[string]string) {
 		wiretest.Absent(t, fake.Cman.ConnectError)
 	}
 	c := fixed()
-	c.form, c.version, c.root = formOf(cluster.ReleaseOf(o.Compat)), o.Version, fake.RunAsRoot
+	c.compat, c.version, c.root = compatOf(cluster.ReleaseOf(o.Compat)), o.Version, fake.RunAsRoot
 	got := runAs(c, args...)
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(result{})); diff != "" {
 		t.Errorf("clusvcadm %q differs (-original +ours):\n%s", args, diff)

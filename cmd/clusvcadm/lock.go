@@ -17,7 +17,7 @@ func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 	if verb == cluster.Unlock {
 		done, failed = "Resource groups unlocked", "Unlock operation failed"
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	if _, ok := c.manager(ctx, true); !ok {
 		fmt.Fprintln(c.stdout, failed)

@@ -4,7 +4,7 @@
 // and the loss of the connection before a response are reported on stderr. If stderr is a terminal, the
 // reason for a failure is also printed there.
 //
-// RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
+// RHCS_COMPAT selects the RHEL release whose behavior is emulated (compat.go).
 //
 // The exit status is 0 on success or if the service is already running, and 1 if the request could not
 // be made. Otherwise it is the cluster.Result code modulo 256, such as 255 for -1.
@@ -34,7 +34,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	c := &command{stdout: stdout, stderr: stderr, client: wire.New(""), version: version,
-		form: formOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT"))), root: os.Geteuid() == 0, patience: 5 * time.Second}
+		compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT"))), root: os.Geteuid() == 0, timeout: 5 * time.Second}
 	return getopt.Run(&help, args, stdout, stderr, c.run)
 }
 
@@ -43,9 +43,9 @@ type command struct {
 	stdout, stderr io.Writer
 	client         *wire.Client
 	version        string
-	form           form
+	compat         compatMode
 	root           bool
-	patience       time.Duration // timeout for requests that cmand can answer at once
+	timeout        time.Duration // timeout for requests that cmand can answer at once
 }
 
 // options is the parsed command line.
@@ -66,14 +66,14 @@ func (q options) whole() bool { return q.verb.Info().Scope == cluster.NodeScope 
 // run processes the options from left to right. Some options take effect and exit immediately
 // (docs/dev/rhcs/clusvcadm.md, "Parsing rules and refused combinations"). args[0] is the program's name.
 func (c *command) run(ctx context.Context, args []string) int {
-	if c.form.rootOnly && !c.root {
+	if c.compat.rootOnly && !c.root {
 		fmt.Fprintf(c.stderr, "%s must be run as the root user.\n", args[0])
 		return 1
 	}
 	program := filepath.Base(args[0])
-	q := options{dryRun: dryRun(args[1:], c.form.letters)}
+	q := options{dryRun: dryRun(args[1:], c.compat.letters)}
 	var node *string // argument of --drain or --undrain
-	for opt, err := range getopt.Parse(args[1:], c.form.letters, long...) {
+	for opt, err := range getopt.Parse(args[1:], c.compat.letters, long...) {
 		if err != nil {
 			fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
 			return c.usage(program)
@@ -195,7 +195,7 @@ func dryRun(args []string, letters string) bool {
 }
 
 func (c *command) usage(program string) int {
-	fmt.Fprintf(c.stdout, c.form.usage, program)
+	fmt.Fprintf(c.stdout, c.compat.usage, program)
 	c.hint("\nThis is the usage message of RHCS. In Fangnetz, -d outlasts a loss of quorum. %s --help lists all options.", program)
 	return 1
 }

@@ -17,20 +17,20 @@ func (c *command) maintenance(ctx context.Context, q options) int {
 	if _, ok := c.manager(ctx, true); !ok {
 		return 1
 	}
-	words := "Turning maintenance mode on..."
+	text := "Turning maintenance mode on..."
 	if q.verb == cluster.MaintenanceOff {
-		words = "Turning maintenance mode off..."
+		text = "Turning maintenance mode off..."
 	}
 	a := wire.Action{Verb: q.verb, DryRun: q.dryRun, Force: q.force}
 	if q.dryRun {
-		return c.try(ctx, a, cluster.Status{}, words)
+		return c.try(ctx, a, cluster.Status{}, text)
 	}
-	fmt.Fprint(c.stdout, words)
+	fmt.Fprint(c.stdout, text)
 	answer, err := c.client.Act(ctx, a)
 	if err != nil {
 		return c.noAnswer(err)
 	}
-	fmt.Fprintln(c.stdout, c.form.release.Words(answer.Result))
+	fmt.Fprintln(c.stdout, c.compat.release.Message(answer.Result))
 	if answer.Problem != "" {
 		fmt.Fprintln(c.stderr, answer.Problem)
 	}

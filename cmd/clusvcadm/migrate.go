@@ -12,12 +12,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// follow shows the progress of the service's migration on an extra line. `words` is the unfinished line that
+// follow shows the progress of the service's migration on an extra line. `text` is the unfinished line that
 // the caller has printed above the extra line. The returned function stops the display and erases the extra
 // line. follow does nothing if stdout is not a terminal or RHCS_COMPAT selects an older RHCS release.
-func (c *command) follow(ctx context.Context, words, service string) (end func()) {
+func (c *command) follow(ctx context.Context, text, service string) (end func()) {
 	f, columns, ok := c.terminal()
-	if !ok || c.form.release != cluster.Release318 {
+	if !ok || c.compat.release != cluster.Release318 {
 		return func() {}
 	}
 	shown := false
@@ -37,7 +37,7 @@ func (c *command) follow(ctx context.Context, words, service string) (end func()
 		stop()
 		if shown {
 			// Erase the extra line and move the cursor back to the end of the caller's line.
-			fmt.Fprintf(f, "\r\x1b[K\x1b[A\x1b[%dG", len(words)%columns+1)
+			fmt.Fprintf(f, "\r\x1b[K\x1b[A\x1b[%dG", len(text)%columns+1)
 		}
 	}
 }

@@ -161,22 +161,22 @@ func TestRefusalIsExplainedOnATerminal(t *testing.T) {
 	o := new(objecting)
 	o.Rgmanager.Reachable = true
 	wiretest.Serve(t, o, true)
-	const words = "Trying to relocate service:web...Invalid operation for resource\n"
-	if got := runAs(fixed(), "-r", "web"); got != (result{words, "", 248}) {
+	const text = "Trying to relocate service:web...Invalid operation for resource\n"
+	if got := runAs(fixed(), "-r", "web"); got != (result{text, "", 248}) {
 		t.Errorf("in a pipe: %+v", got)
 	}
-	for _, form := range []form{formOf(cluster.Release318), formOf(cluster.Release2)} {
+	for _, mode := range []compatMode{compatOf(cluster.Release318), compatOf(cluster.Release2)} {
 		master, slave := terminal(t)
 		c := fixed()
-		c.stdout, c.stderr, c.form = io.Discard, slave, form
+		c.stdout, c.stderr, c.compat = io.Discard, slave, mode
 		c.run(t.Context(), []string{"clusvcadm", "-r", "web"})
 		slave.Close()
 		want := ""
-		if form.release == cluster.Release318 {
+		if mode.release == cluster.Release318 {
 			want = "it is disabled\r\n"
 		}
 		if seen, _ := io.ReadAll(master); string(seen) != want {
-			t.Errorf("release %d, on a terminal: %q; want %q", form.release, seen, want)
+			t.Errorf("release %d, on a terminal: %q; want %q", mode.release, seen, want)
 		}
 	}
 }

@@ -47,6 +47,6 @@ func (c *command) rebalance(ctx context.Context, q options) int {
 	if st, err := c.status(ctx); err == nil {
 		showMoves(st)
 	}
-	fmt.Fprintf(c.stdout, "%s: %s\n", c.form.release.Words(answer.Result), cmp.Or(answer.Problem, "nothing was moved"))
+	fmt.Fprintf(c.stdout, "%s: %s\n", c.compat.release.Message(answer.Result), cmp.Or(answer.Problem, "nothing was moved"))
 	return answer.Result.ExitStatus()
 }

@@ -100,16 +100,16 @@ func (c *command) reboot(ctx context.Context, q options) int {
 		fmt.Fprintf(c.stderr, "clusvcadm: %v\n", err)
 		return 1
 	}
-	words := "Queueing the reboot of " + strings.Join(q.reboot.nodes, ", ") + "..."
+	text := "Queueing the reboot of " + strings.Join(q.reboot.nodes, ", ") + "..."
 	switch {
 	case r.Cancel:
-		words = "Cancelling the rolling reboot..."
+		text = "Cancelling the rolling reboot..."
 	case r.All:
-		words = "Queueing the reboot of all nodes..."
+		text = "Queueing the reboot of all nodes..."
 	}
 	answer, err := c.client.Reboot(ctx, r)
 	if q.dryRun {
-		return c.showTrial("", st, words, answer, err)
+		return c.showDryRun("", st, text, answer, err)
 	}
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		fmt.Fprintf(c.stderr, "clusvcadm: cmand rejected the request: %s\n", refusal.Message)
@@ -118,7 +118,7 @@ func (c *command) reboot(ctx context.Context, q options) int {
 	if err != nil {
 		return c.noAnswer(err)
 	}
-	fmt.Fprintln(c.stdout, words+c.form.release.Words(answer.Result))
+	fmt.Fprintln(c.stdout, text+c.compat.release.Message(answer.Result))
 	out := c.stdout
 	if answer.Result != cluster.Success {
 		out = c.stderr

@@ -19,13 +19,13 @@ const reconnectPause = 200 * time.Millisecond
 var errPlanEnded = errors.New("the plan has ended")
 
 // followReboot shows the progress of the rolling reboot until it has ended, and returns the exit status. It gives up
-// when cmand or quorum has been missing for `patience`.
-func (c *command) followReboot(ctx context.Context, before cluster.Status, patience time.Duration) int {
+// when cmand or quorum has been missing for `timeout`.
+func (c *command) followReboot(ctx context.Context, before cluster.Status, timeout time.Duration) int {
 	f, columns, onTerminal := c.terminal()
 	if onTerminal {
 		fmt.Fprintln(f, "The reboot continues if you close this terminal. clustat shows its progress.")
 	}
-	view, heard := newRebootView(before), time.Now()
+	view, received := newRebootView(before), time.Now()
 	show := func(ev wire.Event) error {
 		if ev.Status.Reboot == nil {
 			return errors.New("no quorum")
@@ -54,9 +54,9 @@ func (c *command) followReboot(ctx context.Context, before cluster.Status, patie
 			return c.rebootResult(ctx, view)
 		}
 		if followed {
-			heard = time.Now()
+			received = time.Now()
 		}
-		if time.Since(heard) > patience || wait.Sleep(ctx, reconnectPause) != nil {
+		if time.Since(received) > timeout || wait.Sleep(ctx, reconnectPause) != nil {
 			fmt.Fprintf(c.stderr, "clusvcadm: cannot follow the rolling reboot: %v; run clustat on another node\n", err)
 			return 1
 		}

@@ -114,9 +114,9 @@ func TestCapturedStatus(t *testing.T) {
 			for id := 100; len(m.Nodes) < number("Nodes"); id++ {
 				m.Nodes = append(m.Nodes, cluster.Voter{ID: cluster.NodeID(id), Online: true})
 			}
-			f := formOf(cluster.Release318)
+			f := compatOf(cluster.Release318)
 			if value["Version"] == "6.1.0" {
-				f = formOf(cluster.Release2)
+				f = compatOf(cluster.Release2)
 			}
 			var b bytes.Buffer
 			renderStatus(&b, m, f)

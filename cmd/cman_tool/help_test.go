@@ -10,7 +10,7 @@ import (
 
 func TestHelpCoversEveryOption(t *testing.T) {
 	// As in RHCS, -f and -i are parsed and then rejected.
-	letters := strings.NewReplacer("f", "", "i", "").Replace(formOf(cluster.Release318).letters)
+	letters := strings.NewReplacer("f", "", "i", "").Replace(compatOf(cluster.Release318).letters)
 	text := wiretest.Help(t, run, "cman_tool", letters)
 	for _, name := range operations {
 		if !strings.Contains(text, "\n   "+name+" ") {

@@ -28,7 +28,7 @@ func (c *command) join(ctx context.Context, q options) int {
 	}
 	ctx, cancel := q.limit(ctx)
 	defer cancel()
-	if !c.form.groups {
+	if !c.compat.groups {
 		if problem := c.validate(ctx, q); problem != "" {
 			return c.die("%s", problem)
 		}
@@ -48,16 +48,16 @@ func (c *command) join(ctx context.Context, q options) int {
 			return c.late()
 		}
 		select {
-		case words := <-run:
-			if words != "" {
-				fmt.Fprintln(c.stderr, words)
+		case text := <-run:
+			if text != "" {
+				fmt.Fprintln(c.stderr, text)
 			}
-			return c.die("%s daemon didn't start", c.form.daemon)
+			return c.die("%s daemon didn't start", c.compat.daemon)
 		default:
 			wait.Sleep(ctx, pause)
 		}
 	}
-	return c.die("%s daemon didn't start", c.form.daemon)
+	return c.die("%s daemon didn't start", c.compat.daemon)
 }
 
 // connects is the number of attempts to reach cmand after starting it. Together the attempts take 100
@@ -156,21 +156,21 @@ func (s starter) start(ctx context.Context) <-chan string {
 	}
 	go func() {
 		err := cmd.Wait()
-		said := ""
+		output := ""
 		if log != nil {
 			// Ignore a read error, because the text only serves to explain the failure.
 			text, _ := io.ReadAll(io.NewSectionReader(log, begin, 64<<10))
-			said = string(text)
+			output = string(text)
 		}
-		failed <- reason(said, err)
+		failed <- reason(output, err)
 	}()
 	return failed
 }
 
 // reason returns the last line of a failed program's output. If there is no output, it describes how the
 // program terminated.
-func reason(said string, err error) string {
-	lines := strings.Split(strings.TrimSpace(said), "\n")
+func reason(output string, err error) string {
+	lines := strings.Split(strings.TrimSpace(output), "\n")
 	if last := lines[len(lines)-1]; last != "" {
 		return last
 	}

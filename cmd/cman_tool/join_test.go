@@ -78,7 +78,7 @@ func joined(t *testing.T, y young, cmand, systemctl, compat string, args ...stri
 		script("ccs_config_validate", "echo bad >&2; exit 3")
 	}
 	var stdout, stderr bytes.Buffer
-	c := &command{stdout: &stdout, stderr: &stderr, client: wire.New(""), zone: time.UTC, starter: s, form: formOf(cluster.ReleaseOf(compat))}
+	c := &command{stdout: &stdout, stderr: &stderr, client: wire.New(""), zone: time.UTC, starter: s, compat: compatOf(cluster.ReleaseOf(compat))}
 	exit := c.run(t.Context(), append([]string{"cman_tool", "join"}, args...))
 	return result{stdout.String(), strings.ReplaceAll(stderr.String(), dir, "DIR"), exit}
 }

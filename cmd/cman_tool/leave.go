@@ -42,7 +42,7 @@ func (c *command) leave(ctx context.Context, q options) int {
 			return c.left(ctx, q)
 		case ctx.Err() != nil:
 			return c.late()
-		case errors.Is(err, &wire.Refusal{Code: wire.Busy}) && q.has('w') && !c.form.groups:
+		case errors.Is(err, &wire.Refusal{Code: wire.Busy}) && q.has('w') && !c.compat.groups:
 			if onTerminal && !asked {
 				fmt.Fprintln(c.stderr, "Waiting until no service runs here. Move or stop the services, or use cman_tool leave force.")
 			}

@@ -4,7 +4,7 @@
 // The requested output and the usage message go to stdout. Errors go to stderr as `cman_tool: ...`, with the
 // program's name as it was invoked. As in RHCS, some errors are followed by an empty line.
 //
-// RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
+// RHCS_COMPAT selects the RHEL release whose behavior is emulated (compat.go).
 //
 // The exit status is 0 on success, 1 on failure, and 2 if the timeout of -t expired.
 package main
@@ -33,7 +33,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	c := &command{stdout: stdout, stderr: stderr, client: wire.New(""), version: version, zone: time.Local,
-		conf: "/etc/cluster/cluster.conf", starter: installed, form: formOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
+		conf: "/etc/cluster/cluster.conf", starter: installed, compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
 	return getopt.Run(&help, args, stdout, stderr, c.run)
 }
 
@@ -46,7 +46,7 @@ type command struct {
 	zone           *time.Location
 	conf           string
 	starter        starter
-	form           form
+	compat         compatMode
 }
 
 // options is the parsed command line.
@@ -76,7 +76,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	c.name = args[0]
 	q := options{options: map[byte]string{}}
 	var words []string
-	for opt, err := range getopt.Parse(args[1:], c.form.letters) {
+	for opt, err := range getopt.Parse(args[1:], c.compat.letters) {
 		if err != nil {
 			fmt.Fprintf(c.stderr, "%s: %v\n", c.name, err)
 		}
@@ -91,7 +91,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 			fmt.Fprintf(c.stdout, "cman_tool %s\n", c.version)
 			return 0
 		}
-		if problem := c.form.check(opt, len(q.names)); problem != "" {
+		if problem := c.compat.check(opt, len(q.names)); problem != "" {
 			return c.die("%s", problem)
 		}
 		if opt.Letter == 'n' {
@@ -133,7 +133,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 
 // check returns an error message for an invalid option, or "" for a valid one
 // (docs/dev/rhcs/cman.md, "Messages of cman_tool"). `names` is the number of earlier -n options.
-func (f form) check(opt getopt.Option, names int) string {
+func (f compatMode) check(opt getopt.Option, names int) string {
 	switch letter := opt.Letter; {
 	case letter == 'f' && f.fenced:
 	case strings.IndexByte("fi", letter) >= 0:
@@ -218,7 +218,7 @@ func absent(err error) bool {
 	return inNet && op.Op == "dial" && !op.Timeout()
 }
 
-// count parses a numeric argument that form.check has accepted.
+// count parses a numeric argument that compatMode.check has accepted.
 func count(arg string) (int, error) {
 	n, err := strconv.Atoi(strings.TrimLeft(arg, " \t\n\v\f\r"))
 	if err != nil {

@@ -25,7 +25,7 @@ func (c *command) nodes(ctx context.Context, q options) int {
 		m.Nodes = slices.DeleteFunc(m.Nodes, func(n cluster.Voter) bool { return !slices.Contains(q.names, n.Name) })
 	}
 	if q.has('F') {
-		renderFields(c.stdout, m, strings.Split(q.options['F'], ","), c.form)
+		renderFields(c.stdout, m, strings.Split(q.options['F'], ","), c.compat)
 		return 0
 	}
 	fenced := func(cluster.Voter) {}
@@ -88,7 +88,7 @@ func letter(n cluster.Voter) string {
 const maxFields = 10
 
 // renderFields prints one line per node with the given fields. It skips unknown fields.
-func renderFields(w io.Writer, m cluster.VoteTable, fields []string, f form) {
+func renderFields(w io.Writer, m cluster.VoteTable, fields []string, f compatMode) {
 	for _, n := range m.Nodes {
 		values := map[string]string{"id": n.ID.String(), "name": n.Name, "type": letter(n), "addr": strings.Join(n.Addresses, ",")}
 		if f.votes {

@@ -13,7 +13,7 @@ func (c *command) services(ctx context.Context) int {
 	if err != nil {
 		return c.noAnswer()
 	}
-	if domain := st.FenceDomain(); c.form.groups {
+	if domain := st.FenceDomain(); c.compat.groups {
 		fmt.Fprint(c.stdout, dlm.GroupTable(domain, dlm.List(ctx, st)))
 	} else {
 		fmt.Fprint(c.stdout, domain.List(), "\n", dlm.List(ctx, st))

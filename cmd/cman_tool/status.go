@@ -15,7 +15,7 @@ func (c *command) status(ctx context.Context) int {
 	if err != nil {
 		return c.noAnswer()
 	}
-	renderStatus(c.stdout, m, c.form)
+	renderStatus(c.stdout, m, c.compat)
 	return 0
 }
 
@@ -26,7 +26,7 @@ const (
 	portQdiskd    = "178 " // shown only for RHEL 6 and later
 )
 
-func renderStatus(w io.Writer, m cluster.VoteTable, f form) {
+func renderStatus(w io.Writer, m cluster.VoteTable, f compatMode) {
 	var local cluster.Voter
 	members := 0
 	for _, n := range m.Nodes {

@@ -15,7 +15,7 @@ func (c *command) showVersion(ctx context.Context) int {
 	if err != nil {
 		return c.noAnswer()
 	}
-	fmt.Fprintf(c.stdout, "%s config %d\n", c.form.protocol, st.Cluster.ConfigVersion)
+	fmt.Fprintf(c.stdout, "%s config %d\n", c.compat.protocol, st.Cluster.ConfigVersion)
 	return 0
 }
 
@@ -24,13 +24,13 @@ func (c *command) showVersion(ctx context.Context) int {
 // (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug"). cmand validates and
 // distributes in one step, so -D, -S and -z have no effect.
 func (c *command) reload(ctx context.Context, q options) int {
-	say := func(words string) {
+	report := func(text string) {
 		if q.has('d') {
-			fmt.Fprintln(c.stdout, words)
+			fmt.Fprintln(c.stdout, text)
 		}
 	}
-	if c.form.groups {
-		return c.setVersion(ctx, q, say)
+	if c.compat.groups {
+		return c.setVersion(ctx, q, report)
 	}
 	if q.options['r'] != "" {
 		fmt.Fprintln(c.stderr, "Warning: specifying a version for the -r flag is deprecated and no longer used")
@@ -38,19 +38,19 @@ func (c *command) reload(ctx context.Context, q options) int {
 	if _, err := c.client.Status(ctx); err != nil {
 		return c.noAnswer()
 	}
-	say("Getting config variables")
+	report("Getting config variables")
 	text, err := conf.ReadFile(c.conf)
 	if err != nil {
 		fmt.Fprintln(c.stderr, err)
 		return c.die("Unable to retrive the new config version\n")
 	}
-	say("Validating configuration")
-	say("Telling cman the new version number")
-	return c.push(ctx, text, say)
+	report("Validating configuration")
+	report("Telling cman the new version number")
+	return c.push(ctx, text, report)
 }
 
 // push sends a configuration to cmand and prints the result.
-func (c *command) push(ctx context.Context, text []byte, say func(string)) int {
+func (c *command) push(ctx context.Context, text []byte, report func(string)) int {
 	answer, err := c.client.Update(ctx, c.conf, text)
 	if status, ok := c.unasked(err); ok {
 		return status
@@ -75,7 +75,7 @@ func (c *command) push(ctx context.Context, text []byte, say func(string)) int {
 		fmt.Fprintln(c.stderr, answer.Problem)
 		return c.die("Error loading configuration in corosync/cman")
 	}
-	say("Configuration succesfully updated or already running")
+	report("Configuration succesfully updated or already running")
 	return 0
 }
 
@@ -83,7 +83,7 @@ func (c *command) push(ctx context.Context, text []byte, say func(string)) int {
 // and "version -r N" announced the new version to all nodes. In Fangnetz, ccs_tool update does both, so
 // setVersion succeeds at once if version N is active. Otherwise setVersion activates cluster.conf if the file
 // has version N.
-func (c *command) setVersion(ctx context.Context, q options, say func(string)) int {
+func (c *command) setVersion(ctx context.Context, q options, report func(string)) int {
 	if problem := number('r', q.options['r']); problem != "" {
 		return c.die("%s", problem)
 	}
@@ -105,5 +105,5 @@ func (c *command) setVersion(ctx context.Context, q options, say func(string)) i
 	if config, _ := doc.Config(); fmt.Sprint(config.Version) != q.options['r'] {
 		return c.die("can't set version: %s", wire.SystemError(syscall.EINVAL))
 	}
-	return c.push(ctx, text, say)
+	return c.push(ctx, text, report)
 }

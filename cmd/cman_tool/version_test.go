@@ -47,24 +47,24 @@ func on(t *testing.T, compat string, args ...string) result {
 func with(path, compat string, args ...string) result {
 	var stdout, stderr bytes.Buffer
 	c := &command{stdout: &stdout, stderr: &stderr, client: wire.New(""), version: "9", zone: time.UTC, conf: path,
-		form: formOf(cluster.ReleaseOf(compat))}
+		compat: compatOf(cluster.ReleaseOf(compat))}
 	exit := c.run(context.Background(), append([]string{"cman_tool"}, args...))
 	return result{stdout.String(), stderr.String(), exit}
 }
 
 // (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug")
 func TestReload(t *testing.T) {
-	const words = "Getting config variables\nValidating configuration\nTelling cman the new version number\n"
+	const text = "Getting config variables\nValidating configuration\nTelling cman the new version number\n"
 	for name, c := range map[string]struct {
 		answer wire.UpdateAnswer
 		want   result
 	}{
-		"done":          {wire.UpdateAnswer{From: 7, To: 8}, result{words + "Configuration succesfully updated or already running\n", "", 0}},
-		"not valid":     {wire.UpdateAnswer{To: 8, Faults: []string{"cluster.conf:1:2: no"}}, result{words, "cluster.conf:1:2: no\ncman_tool: Not reloading, configuration is not valid\n", 1}},
-		"too old":       {wire.UpdateAnswer{From: 8, To: 8, Problem: wire.VersionNotGreater(8, 8)}, result{words, "cman_tool: Not reloading, config version older or equal the running config\n", 1}},
-		"no quorum":     {wire.UpdateAnswer{From: 7, To: 8, Problem: wire.UpdateNeedsQuorum}, result{words, wire.UpdateNeedsQuorum + "\ncman_tool: Error loading configuration in corosync/cman\n", 1}},
-		"a full disk":   {wire.UpdateAnswer{From: 7, To: 8, Problem: "no", Nodes: []wire.NodeProblem{{Node: "n2", Problem: "no space left on device"}}}, result{words, "n2: no space left on device\ncman_tool: ccs_sync failed.\nIf you have distributed the config file yourself, try re-running with -S\n\n", 1}},
-		"one is behind": {wire.UpdateAnswer{From: 7, To: 8, Nodes: []wire.NodeProblem{{Node: "n2", Problem: "away"}}}, result{words + "Configuration succesfully updated or already running\n", "n2: away\n", 0}},
+		"done":          {wire.UpdateAnswer{From: 7, To: 8}, result{text + "Configuration succesfully updated or already running\n", "", 0}},
+		"not valid":     {wire.UpdateAnswer{To: 8, Faults: []string{"cluster.conf:1:2: no"}}, result{text, "cluster.conf:1:2: no\ncman_tool: Not reloading, configuration is not valid\n", 1}},
+		"too old":       {wire.UpdateAnswer{From: 8, To: 8, Problem: wire.VersionNotGreater(8, 8)}, result{text, "cman_tool: Not reloading, config version older or equal the running config\n", 1}},
+		"no quorum":     {wire.UpdateAnswer{From: 7, To: 8, Problem: wire.UpdateNeedsQuorum}, result{text, wire.UpdateNeedsQuorum + "\ncman_tool: Error loading configuration in corosync/cman\n", 1}},
+		"a full disk":   {wire.UpdateAnswer{From: 7, To: 8, Problem: "no", Nodes: []wire.NodeProblem{{Node: "n2", Problem: "no space left on device"}}}, result{text, "n2: no space left on device\ncman_tool: ccs_sync failed.\nIf you have distributed the config file yourself, try re-running with -S\n\n", 1}},
+		"one is behind": {wire.UpdateAnswer{From: 7, To: 8, Nodes: []wire.NodeProblem{{Node: "n2", Problem: "away"}}}, result{text + "Configuration succesfully updated or already running\n", "n2: away\n", 0}},
 	} {
 		u := &updated{answer: c.answer}
 		wiretest.Serve(t, u, true)

@@ -66,7 +66,7 @@ func TestMailSubjectsAndRepeats(t *testing.T) {
 	write(t, dir+"/bin/mail", "#!/bin/sh\n[ \"$RELAY\" = up ] && echo \"$2\" >>"+dir+"/subjects\n", 0o755)
 	t.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH"))
 	t.Setenv("ALERT_SENT", dir+"/sent")
-	d := &daemon{folders: folders{dir + "/none", dir + "/alert"}, log: slog.New(slog.DiscardHandler), limit: time.Minute}
+	d := &daemon{dirs: scriptDirs{dir + "/none", dir + "/alert"}, log: slog.New(slog.DiscardHandler), limit: time.Minute}
 	send := func(services ...string) {
 		for _, s := range services {
 			d.notify(t.Context(), event{kind: "incident", text: s + " is down: line 1\nline 2", environment: map[string]string{"SERVICE": s, "STATE": "down"}})

@@ -48,7 +48,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 }
 
 func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	d := &daemon{client: wire.New(""), folders: folders{"/etc/cluster/cman-notify.d", "/etc/cluster/alert.d"},
+	d := &daemon{client: wire.New(""), dirs: scriptDirs{"/etc/cluster/cman-notify.d", "/etc/cluster/alert.d"},
 		log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
 	for opt, err := range getopt.Parse(args[1:], letters) {
 		switch {
@@ -74,19 +74,19 @@ func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// folders holds the script directories. `cman` is for RHCS scripts, which receive only the events that have a
+// scriptDirs holds the script directories. `cman` is for RHCS scripts, which receive only the events that have a
 // CMAN_NOTIFICATION value. `alert` is for scripts that receive every kind of event.
-type folders struct{ cman, alert string }
+type scriptDirs struct{ cman, alert string }
 
 // daemon is the state of a cmannotifyd process.
 type daemon struct {
-	client  *wire.Client
-	folders folders
-	log     *slog.Logger
-	debug   bool
-	output  *os.File      // receives the scripts' output if debug is set
-	limit   time.Duration // timeout for one script
-	pause   time.Duration // delay before reconnecting to cmand
+	client *wire.Client
+	dirs   scriptDirs
+	log    *slog.Logger
+	debug  bool
+	output *os.File      // receives the scripts' output if debug is set
+	limit  time.Duration // timeout for one script
+	pause  time.Duration // delay before reconnecting to cmand
 }
 
 // backlog is the number of events that can be queued while slow scripts run.

@@ -67,16 +67,16 @@ func write(t *testing.T, path, text string, mode os.FileMode) {
 // is ended.
 func TestScriptsAreRun(t *testing.T) {
 	dir := t.TempDir()
-	said := filepath.Join(dir, "said")
+	output := filepath.Join(dir, "said")
 	wiretest.Serve(t, statuses{all: story()}, false)
-	write(t, dir+"/cman/10-first", "#!/bin/sh\necho \"cman $CMAN_NOTIFICATION $CMAN_NOTIFICATION_QUORUM\" >>"+said+"\nexit 1\n", 0o755)
+	write(t, dir+"/cman/10-first", "#!/bin/sh\necho \"cman $CMAN_NOTIFICATION $CMAN_NOTIFICATION_QUORUM\" >>"+output+"\nexit 1\n", 0o755)
 	write(t, dir+"/cman/20-hangs", "#!/bin/sh\n[ $CMAN_NOTIFICATION = CMAN_REASON_STATECHANGE ] || sleep 600\n", 0o755)
-	write(t, dir+"/cman/30-last~", "#!/bin/sh\necho backup >>"+said+"\n", 0o755)
-	write(t, dir+"/cman/40-off", "#!/bin/sh\necho off >>"+said+"\n", 0o644)
-	write(t, dir+"/alert/fencing/note", "#!/bin/sh\necho \"fencing alone: $ALERT_STATE $ALERT_JSON\" >>"+said+"\n", 0o755)
-	write(t, dir+"/alert/all", "#!/bin/sh\necho \"$ALERT: $ALERT_TEXT\" >>"+said+"\n", 0o755)
+	write(t, dir+"/cman/30-last~", "#!/bin/sh\necho backup >>"+output+"\n", 0o755)
+	write(t, dir+"/cman/40-off", "#!/bin/sh\necho off >>"+output+"\n", 0o644)
+	write(t, dir+"/alert/fencing/note", "#!/bin/sh\necho \"fencing alone: $ALERT_STATE $ALERT_JSON\" >>"+output+"\n", 0o755)
+	write(t, dir+"/alert/all", "#!/bin/sh\necho \"$ALERT: $ALERT_TEXT\" >>"+output+"\n", 0o755)
 	var log bytes.Buffer
-	d := &daemon{client: wire.New(""), folders: folders{dir + "/cman", dir + "/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)),
+	d := &daemon{client: wire.New(""), dirs: scriptDirs{dir + "/cman", dir + "/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)),
 		limit: 3 * time.Second, pause: time.Millisecond}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan bool)
@@ -97,7 +97,7 @@ service: vm:web is started on node1
 `
 	var text []byte
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline) && len(text) < len(want); time.Sleep(20 * time.Millisecond) {
-		text, _ = os.ReadFile(said) // there is none before the first script has run
+		text, _ = os.ReadFile(output) // there is none before the first script has run
 	}
 	cancel()
 	<-ended
@@ -176,7 +176,7 @@ func TestExamples(t *testing.T) {
 	t.Setenv("ALERT_SENT", dir+"/sent")
 	t.Setenv("ALERT_URL", server.URL)
 	var log bytes.Buffer
-	d := &daemon{folders: folders{dir + "/none", "../../contrib/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)), limit: time.Minute}
+	d := &daemon{dirs: scriptDirs{dir + "/none", "../../contrib/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)), limit: time.Minute}
 	before := cluster.Status{Members: []cluster.Member{{Name: "node2", ID: 2}}, Fencing: []cluster.Fencing{{Node: 2}}}
 	now := before
 	now.Fencing = []cluster.Fencing{{Node: 2, Attempts: 1, LastError: `no "route"`}}

@@ -48,7 +48,7 @@ func (d *daemon) notify(ctx context.Context, ev event) {
 		if d.debug {
 			environment = append(environment, "CMAN_NOTIFICATION_DEBUG=1")
 		}
-		d.all(ctx, d.folders.cman, environment)
+		d.all(ctx, d.dirs.cman, environment)
 	}
 	environment := []string{"ALERT=" + ev.kind, "ALERT_TEXT=" + ev.text, "ALERT_QUORUM=" + ev.quorum}
 	members := map[string]string{"alert": ev.kind, "text": ev.text, "quorum": ev.quorum}
@@ -61,8 +61,8 @@ func (d *daemon) notify(ctx context.Context, ev event) {
 		d.log.Error("cannot write an event as JSON", "err", err)
 	}
 	environment = append(environment, "ALERT_JSON="+string(text))
-	d.all(ctx, d.folders.alert, environment)
-	d.all(ctx, filepath.Join(d.folders.alert, ev.kind), environment)
+	d.all(ctx, d.dirs.alert, environment)
+	d.all(ctx, filepath.Join(d.dirs.alert, ev.kind), environment)
 }
 
 func (d *daemon) all(ctx context.Context, dir string, environment []string) {

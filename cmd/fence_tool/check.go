@@ -34,8 +34,8 @@ func (c *command) check(ctx context.Context, args []string) int {
 	if !ok {
 		return status
 	}
-	if len(l.words) > 0 {
-		return c.die("unknown option %s", l.words[0])
+	if len(l.operands) > 0 {
+		return c.die("unknown option %s", l.operands[0])
 	}
 	if problem := c.unfit(ctx, l); problem != "" {
 		return c.die("%s", problem)
@@ -43,7 +43,7 @@ func (c *command) check(ctx context.Context, args []string) int {
 	var log io.Writer = io.Discard
 	if !l.has('d') {
 		if f, err := openLog(c.log); err != nil {
-			c.say("cannot write the log: %v", err)
+			c.report("cannot write the log: %v", err)
 		} else {
 			defer f.Close()
 			log = f
@@ -54,7 +54,7 @@ func (c *command) check(ctx context.Context, args []string) int {
 		text = log
 	}
 	fmt.Fprintf(text, "fence_check run at %s pid: %d\n", c.now().Format("Mon Jan _2 15:04:05 MST 2006"), os.Getpid())
-	a, err := c.client.Rehearse(ctx, wire.Rehearsal{All: l.long["all"], Force: l.has('f')})
+	a, err := c.client.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: l.long["all"], Force: l.has('f')})
 	switch {
 	case errors.Is(err, &wire.Refusal{Code: wire.Denied}):
 		return c.die("Permission denied")
@@ -96,7 +96,7 @@ func openLog(path string) (*os.File, error) {
 }
 
 // renderCheck prints one line for each method of each node, and returns the exit status.
-func renderCheck(w io.Writer, a wire.RehearsalAnswer, l options) int {
+func renderCheck(w io.Writer, a wire.FenceDeviceCheckAnswer, l options) int {
 	status := 0
 	for i := 0; i < len(a.Runs); {
 		first := a.Runs[i]
@@ -106,23 +106,23 @@ func renderCheck(w io.Writer, a wire.RehearsalAnswer, l options) int {
 		}
 		runs := a.Runs[i:end]
 		i = end
-		words := "success"
+		text := "success"
 		if wire.Untested(runs) {
-			words = "not tested (the agent has no status action)"
+			text = "not tested (the agent has no status action)"
 		}
 		for _, r := range runs {
 			if !r.OK() {
-				words, status = "failed", 1
+				text, status = "failed", 1
 			}
 		}
 		head := fmt.Sprintf("Testing %s method %d", first.Node, first.Method+1)
 		if first.Result == "error no method" {
-			head, words = "Testing "+first.Node, "no method defined"
+			head, text = "Testing "+first.Node, "no method defined"
 		}
 		if l.long["all"] {
 			head += " from " + first.From
 		}
-		fmt.Fprintf(w, "%s: %s\n", head, words)
+		fmt.Fprintf(w, "%s: %s\n", head, text)
 		for _, r := range runs {
 			if first.Result == "error no method" {
 				break
@@ -155,7 +155,7 @@ type jsonRun struct {
 	Error  string `json:"error"`
 }
 
-func renderJSON(w io.Writer, a wire.RehearsalAnswer) {
+func renderJSON(w io.Writer, a wire.FenceDeviceCheckAnswer) {
 	document := struct {
 		Schema int                `json:"schema"`
 		Checks []jsonRun          `json:"checks"`

@@ -19,14 +19,14 @@ import (
 type checked struct {
 	wire.Backend
 	status cluster.Status
-	answer wire.RehearsalAnswer
+	answer wire.FenceDeviceCheckAnswer
 	err    error
-	asked  []wire.Rehearsal
+	asked  []wire.FenceDeviceCheck
 }
 
 func (c *checked) Status(context.Context) (cluster.Status, error) { return c.status, nil }
 
-func (c *checked) Rehearse(_ context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
+func (c *checked) CheckFenceDevices(_ context.Context, q wire.FenceDeviceCheck) (wire.FenceDeviceCheckAnswer, error) {
 	c.asked = append(c.asked, q)
 	return c.answer, c.err
 }
@@ -68,14 +68,14 @@ func TestFenceCheck(t *testing.T) {
 	head := fmt.Sprintf("fence_check run at Wed Jul 23 09:13:57 CDT 2014 pid: %d\n", os.Getpid())
 	for name, c := range map[string]struct {
 		args   []string
-		answer wire.RehearsalAnswer
+		answer wire.FenceDeviceCheckAnswer
 		want   result
 	}{
-		"all is well":    {nil, wire.RehearsalAnswer{Runs: good}, result{head + "Testing host-098 method 1: success\nTesting host-099 method 1: success\n", "", 0}},
-		"a device fails": {nil, wire.RehearsalAnswer{Runs: bad}, result{head + "Testing a method 1: failed\nTesting a method 2: success\nTesting b: no method defined\n", "", 1}},
-		"-v":             {[]string{"-v"}, wire.RehearsalAnswer{Runs: bad[:2]}, result{head + "Testing a method 1: failed\n  device pdu agent fence_x: status on\n  device pdu2 agent fence_x: status error\n", "", 1}},
-		"-e":             {[]string{"-e"}, wire.RehearsalAnswer{Runs: bad[:2]}, result{head + "Testing a method 1: failed\n  agent fence_x args: plug=1 passwd=***\n  agent fence_x output: no route\n", "", 1}},
-		"--all": {[]string{"--all"}, wire.RehearsalAnswer{Runs: []wire.FenceRun{good[0], {Node: "host-098", From: "n2", Result: "status error"}}, Silent: []wire.NodeProblem{{Node: "n3", Problem: "it is no member"}}},
+		"all is well":    {nil, wire.FenceDeviceCheckAnswer{Runs: good}, result{head + "Testing host-098 method 1: success\nTesting host-099 method 1: success\n", "", 0}},
+		"a device fails": {nil, wire.FenceDeviceCheckAnswer{Runs: bad}, result{head + "Testing a method 1: failed\nTesting a method 2: success\nTesting b: no method defined\n", "", 1}},
+		"-v":             {[]string{"-v"}, wire.FenceDeviceCheckAnswer{Runs: bad[:2]}, result{head + "Testing a method 1: failed\n  device pdu agent fence_x: status on\n  device pdu2 agent fence_x: status error\n", "", 1}},
+		"-e":             {[]string{"-e"}, wire.FenceDeviceCheckAnswer{Runs: bad[:2]}, result{head + "Testing a method 1: failed\n  agent fence_x args: plug=1 passwd=***\n  agent fence_x output: no route\n", "", 1}},
+		"--all": {[]string{"--all"}, wire.FenceDeviceCheckAnswer{Runs: []wire.FenceRun{good[0], {Node: "host-098", From: "n2", Result: "status error"}}, Silent: []wire.NodeProblem{{Node: "n3", Problem: "it is no member"}}},
 			result{head + "Testing host-098 method 1 from host-098: success\nTesting host-098 method 1 from n2: failed\nNo answer from n3: it is no member\n", "", 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestFenceCheck(t *testing.T) {
 }
 
 func TestFenceCheckJSON(t *testing.T) {
-	wiretest.Serve(t, &checked{status: lone(nil), answer: wire.RehearsalAnswer{Runs: bad[1:2], Silent: []wire.NodeProblem{{Node: "n3", Problem: "away"}}}}, true)
+	wiretest.Serve(t, &checked{status: lone(nil), answer: wire.FenceDeviceCheckAnswer{Runs: bad[1:2], Silent: []wire.NodeProblem{{Node: "n3", Problem: "away"}}}}, true)
 	got, log := check(t, "--json", "--all")
 	const want = `{
   "schema": 1,
@@ -132,7 +132,7 @@ func TestFenceCheckConditions(t *testing.T) {
 		"this node is not the fence master":             func(st *cluster.Status) { st.Local = 2 },
 		"fencing is in progress; retry later or use -f": func(st *cluster.Status) { st.Fencing = []cluster.Fencing{{Node: 2}} },
 	} {
-		b := &checked{status: lone(change), answer: wire.RehearsalAnswer{Runs: good}}
+		b := &checked{status: lone(change), answer: wire.FenceDeviceCheckAnswer{Runs: good}}
 		wiretest.Serve(t, b, true)
 		if got, _ := check(t); got != (result{"", "fence_check: " + want + "\n", 1}) || b.asked != nil {
 			t.Errorf("%s: %+v, asked for %v", want, got, b.asked)

@@ -25,7 +25,7 @@ func (c *command) group(ctx context.Context, args []string) int {
 		return status
 	}
 	operation := "ls"
-	for i, word := range l.words {
+	for i, word := range l.operands {
 		switch {
 		case i == 0 && (word == "ls" || word == "dump"):
 			operation = word

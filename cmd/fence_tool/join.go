@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// sayEvery is the interval between progress messages while waiting, in seconds.
-const sayEvery = 10
+// progressInterval is the interval between progress messages while waiting, in seconds.
+const progressInterval = 10
 
 // join implements "fence_tool join". It only waits, because cmand joins the fence domain by itself. The
 // options select what to wait for (docs/dev/rhcs/cman.md, "fence_tool").
@@ -19,7 +19,7 @@ func (c *command) join(ctx context.Context, l options) int {
 		_, err := c.client.Status(ctx)
 		return err == nil, true
 	}
-	if in, _ := c.wait(ctx, l.seconds('t', 0), reached, func() { c.say("retrying cman connection") }); !in {
+	if in, _ := c.wait(ctx, l.seconds('t', 0), reached, func() { c.report("retrying cman connection") }); !in {
 		return c.die("can't connect to cman")
 	}
 	for _, w := range []struct {
@@ -38,12 +38,12 @@ func (c *command) join(ctx context.Context, l options) int {
 		done, lost := c.wait(ctx, limit, func() (bool, bool) {
 			st, err := c.client.Status(ctx)
 			return err == nil && w.done(st), err == nil
-		}, func() { c.say("%s", w.during) })
+		}, func() { c.report("%s", w.during) })
 		switch {
 		case lost:
 			return c.die("lost cman connection")
 		case !done:
-			c.say("%s", w.late)
+			c.report("%s", w.late)
 		}
 	}
 	return 0
@@ -93,9 +93,9 @@ func everybody(st cluster.Status) bool {
 func inDomain(st cluster.Status) bool { return st.FenceDomain().Members.Has(st.Local) }
 
 // wait polls `ask` once a second until the condition is met (`done`), for up to `limit` seconds; -1 means no
-// limit. Every sayEvery seconds, wait calls `say` to report progress. If a query fails (`asked` is false),
+// limit. Every progressInterval seconds, wait calls `report` to report progress. If a query fails (`asked` is false),
 // wait returns at once with `lost` set to true.
-func (c *command) wait(ctx context.Context, limit int, ask func() (done, asked bool), say func()) (done, lost bool) {
+func (c *command) wait(ctx context.Context, limit int, ask func() (done, asked bool), report func()) (done, lost bool) {
 	for i := 0; ; i++ {
 		done, asked := ask()
 		switch {
@@ -105,8 +105,8 @@ func (c *command) wait(ctx context.Context, limit int, ask func() (done, asked b
 			return false, true
 		case limit >= 0 && i >= limit || ctx.Err() != nil:
 			return false, false
-		case i > 0 && i%sayEvery == 0:
-			say()
+		case i > 0 && i%progressInterval == 0:
+			report()
 		}
 		wait.Sleep(ctx, c.second)
 	}

@@ -76,10 +76,10 @@ func (c *command) run(ctx context.Context, args []string) int {
 
 // options is the parsed command line.
 type options struct {
-	words []string
-	args  map[byte]string // maps an option letter to its last argument
-	times map[byte]int    // how often each option was given
-	long  map[string]bool
+	operands []string
+	args     map[byte]string // maps an option letter to its last argument
+	times    map[byte]int    // how often each option was given
+	long     map[string]bool
 }
 
 func (l options) has(letter byte) bool { return l.times[letter] > 0 }
@@ -109,7 +109,7 @@ func (c *command) parse(args []string, letters, numbers, usage string, long ...s
 			l.long[opt.Long] = true
 			continue
 		case opt.Letter == 0:
-			l.words = append(l.words, opt.Arg)
+			l.operands = append(l.operands, opt.Arg)
 			continue
 		case opt.Letter == 'h':
 			fmt.Fprint(c.stdout, usage)
@@ -130,11 +130,11 @@ func (c *command) parse(args []string, letters, numbers, usage string, long ...s
 
 // die prints an error message and returns exit status 1.
 func (c *command) die(format string, args ...any) int {
-	c.say(format, args...)
+	c.report(format, args...)
 	return 1
 }
 
-// say prints a message on stderr, prefixed with the program's name.
-func (c *command) say(format string, args ...any) {
+// report prints a message on stderr, prefixed with the program's name.
+func (c *command) report(format string, args ...any) {
 	fmt.Fprintf(c.stderr, "%s: %s\n", c.name, fmt.Sprintf(format, args...))
 }

@@ -53,10 +53,10 @@ func (c *command) node(ctx context.Context, args []string) int {
 		q.Action, q.Method = wire.FenceStatus, max(l.seconds('m', 0), 0)
 	}
 	switch {
-	case len(l.words) > 1:
-		return c.fail("unknown option %s", l.words[1])
-	case len(l.words) == 1:
-		q.Node = l.words[0]
+	case len(l.operands) > 1:
+		return c.fail("unknown option %s", l.operands[1])
+	case len(l.operands) == 1:
+		q.Node = l.operands[0]
 	case q.Action != wire.FenceOn:
 		return c.fail("no node name specified")
 	}
@@ -101,7 +101,7 @@ func refused(err error) bool {
 
 // result prints the outcome of the request and returns the exit status.
 func (c *command) result(q wire.FenceRequest, a wire.FenceAnswer) int {
-	words, status := string(a.Result), 0
+	text, status := string(a.Result), 0
 	switch {
 	case a.Result == wire.FenceUndefined:
 		status = undefined
@@ -115,14 +115,14 @@ func (c *command) result(q wire.FenceRequest, a wire.FenceAnswer) int {
 					break
 				}
 			}
-			words += " " + strconv.Itoa(exit)
+			text += " " + strconv.Itoa(exit)
 		}
 	case q.Action == wire.FenceStatus && a.On:
-		words += " on"
+		text += " on"
 	case q.Action == wire.FenceStatus:
-		words += " off"
+		text += " off"
 	}
-	fmt.Fprintf(c.stderr, "%s %s %s\n", q.Action, a.Node, words)
+	fmt.Fprintf(c.stderr, "%s %s %s\n", q.Action, a.Node, text)
 	if q.Action == wire.FenceOff && untrue(a) {
 		fmt.Fprintf(c.stderr, "%s\n", a.Problem)
 	}

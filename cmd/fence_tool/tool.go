@@ -52,7 +52,7 @@ func (c *command) tool(ctx context.Context, args []string) int {
 		return status
 	}
 	operation := ""
-	for _, word := range l.words {
+	for _, word := range l.operands {
 		known := word == "join" || word == "leave" || word == "dump" || word == "ls" && !c.old
 		switch {
 		case !known:
@@ -132,14 +132,14 @@ func (c *command) dump(ctx context.Context) int {
 	}
 	for _, e := range past {
 		if e.What == "fence" || e.What == "unfence" {
-			fmt.Fprintf(c.stdout, "%d %s\n", e.Ended/1000, told(st, e))
+			fmt.Fprintf(c.stdout, "%d %s\n", e.Ended/1000, formatEntry(st, e))
 		}
 	}
 	return 0
 }
 
-// told formats a history entry like a line in the log of RHCS's fenced.
-func told(st cluster.Status, e cluster.Entry) string {
+// formatEntry formats a history entry like a line in the log of RHCS's fenced.
+func formatEntry(st cluster.Status, e cluster.Entry) string {
 	text := e.What + " " + st.NodeName(e.To, "Node"+e.To.String())
 	switch {
 	case e.Result != cluster.Success:

@@ -25,7 +25,7 @@ type result struct {
 func play(t *testing.T, compat string, args ...string) result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	c := &command{stdout: &stdout, stderr: &stderr, installed: filepath.Join(t.TempDir(), "none"), form: formOf(cluster.ReleaseOf(compat))}
+	c := &command{stdout: &stdout, stderr: &stderr, installed: filepath.Join(t.TempDir(), "none"), compat: compatOf(cluster.ReleaseOf(compat))}
 	exit := c.run(context.Background(), args)
 	return result{stdout.String(), stderr.String(), exit}
 }

@@ -5,7 +5,7 @@
 // The requested output, the usage message and errors in resources go to stdout. Progress messages, the
 // causes of failures and XML syntax errors go to stderr.
 //
-// RHCS_COMPAT selects the RHEL release whose output is emulated (form.go).
+// RHCS_COMPAT selects the RHEL release whose output is emulated (compat.go).
 //
 // The exit status is 0 on success. It is also 0 if the resource does not exist or, except in delta mode, if
 // the file cannot be read. It is 255 if an agent failed to start or stop a resource. A failed status check
@@ -28,12 +28,12 @@ import (
 
 // agentDir is the default directory of the resource agents. It is a variable so that tests can ignore the
 // agents that are installed on the host.
-var agentDir = resource.Folder
+var agentDir = resource.AgentDir
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdout: stdout, stderr: stderr, installed: agentDir, form: formOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
+	c := &command{stdout: stdout, stderr: stderr, installed: agentDir, compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
 	return getopt.Run(&help, args, stdout, stderr, func(ctx context.Context, args []string) int {
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -45,9 +45,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 type command struct {
 	stdout, stderr io.Writer
 	installed      string // the default agent directory
-	folder         string // the agent directory from the command line; empty if there is none
+	agentDir       string // the agent directory from the command line; empty if there is none
 	agents         resource.Agents
-	form           form
+	compat         compatMode
 }
 
 const usage = `usage: rg_test [agent_path] <args..>
@@ -82,24 +82,24 @@ func (c *command) run(ctx context.Context, args []string) int {
 			break
 		}
 		fmt.Fprintf(c.stderr, "Using %s as resource agent path\n", mode)
-		c.folder = mode
+		c.agentDir = mode
 	}
 	io.WriteString(c.stdout, usage)
 	return 1
 }
 
-// say prints a progress message on stderr.
-func (c *command) say(format string, args ...any) { fmt.Fprintf(c.stderr, format+"\n", args...) }
+// progress prints a progress message on stderr.
+func (c *command) progress(format string, args ...any) { fmt.Fprintf(c.stderr, format+"\n", args...) }
 
 // count prints the number of loaded resource types.
-func (c *command) count() { c.say("Loaded %d resource rules", len(c.agents)) }
+func (c *command) count() { c.progress("Loaded %d resource rules", len(c.agents)) }
 
 // load reads the agents and reports whether that succeeded. If a directory was given, it uses only the
 // agents in it. Otherwise it uses the installed agents, and the built-in metadata for all other types.
 func (c *command) load(ctx context.Context) bool {
-	agents, notes, err := resource.Installed(ctx, cmp.Or(c.folder, c.installed))
-	if err != nil && (c.folder != "" || !os.IsNotExist(err)) {
-		c.say("rg_test: cannot read agents: %v", err)
+	agents, notes, err := resource.Installed(ctx, cmp.Or(c.agentDir, c.installed))
+	if err != nil && (c.agentDir != "" || !os.IsNotExist(err)) {
+		c.progress("rg_test: cannot read agents: %v", err)
 		return false
 	}
 	for _, n := range notes {
@@ -109,10 +109,10 @@ func (c *command) load(ctx context.Context) bool {
 		}
 		fmt.Fprintln(to, n.Text)
 	}
-	if c.folder == "" {
-		shipped, err := resource.Shipped(c.form.release)
+	if c.agentDir == "" {
+		shipped, err := resource.Shipped(c.compat.release)
 		if err != nil {
-			c.say("rg_test: cannot read agents: %v", err)
+			c.progress("rg_test: cannot read agents: %v", err)
 			return false
 		}
 		agents = agents.Over(shipped)

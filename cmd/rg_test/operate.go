@@ -35,7 +35,7 @@ func (c *command) operate(ctx context.Context, tree *resource.Tree, words []stri
 		fmt.Fprintf(c.stdout, "Starting %s...\n", name)
 		for _, p := range tree.Uses(found, resource.Up) {
 			if err := runner.Start(ctx, p); err != nil {
-				c.say("rg_test: %v", err)
+				c.progress("rg_test: %v", err)
 				fmt.Fprintf(c.stdout, "Failed to start %s\n", name)
 				return failed
 			}
@@ -46,7 +46,7 @@ func (c *command) operate(ctx context.Context, tree *resource.Tree, words []stri
 		status := 0
 		for _, p := range tree.Uses(found, resource.Down) {
 			if err := runner.Stop(ctx, p); err != nil {
-				c.say("rg_test: %v", err)
+				c.progress("rg_test: %v", err)
 				status = failed
 			}
 		}
@@ -67,7 +67,7 @@ func (c *command) operate(ctx context.Context, tree *resource.Tree, words []stri
 				return failed
 			}
 			if err := runner.Migrate(ctx, p, target); err != nil {
-				c.say("rg_test: %v", err)
+				c.progress("rg_test: %v", err)
 				return failed
 			}
 		}
@@ -79,13 +79,13 @@ func (c *command) operate(ctx context.Context, tree *resource.Tree, words []stri
 // status checks each occurrence of a resource in the tree. The exit status is the bitwise OR of the
 // resource.Verdict values. It stops at the first failure that affects the whole service, and returns
 // resource.Broken.
-func (c *command) status(ctx context.Context, runner *resource.Runner, places []*resource.Place, name string) int {
+func (c *command) status(ctx context.Context, runner *resource.Runner, nodes []*resource.TreeNode, name string) int {
 	fmt.Fprintf(c.stdout, "Checking status of %s...\n", name)
 	var found resource.Verdict
-	for _, p := range places {
+	for _, p := range nodes {
 		report := runner.Check(ctx, p)
 		if report.Err != nil {
-			c.say("rg_test: %v", report.Err)
+			c.progress("rg_test: %v", report.Err)
 		}
 		if found |= report.Verdict(); found&resource.Broken != 0 {
 			found = resource.Broken
@@ -121,7 +121,7 @@ func (c *command) runner(noop bool) (*resource.Runner, error) {
 
 // transition prints what stops and what starts when the configuration changes from `old` to `next`.
 func (c *command) transition(old, next *resource.Tree) {
-	show := func(action string, p *resource.Place) {
+	show := func(action string, p *resource.TreeNode) {
 		for _, name := range p.Plan(action) {
 			fmt.Fprintf(c.stdout, "[%s] %s\n", action, name)
 		}
@@ -136,7 +136,7 @@ func (c *command) transition(old, next *resource.Tree) {
 			fmt.Fprintf(c.stdout, "[no-op] %s was removed from the config, but I am not stopping it.\n", p.Resource.FullName())
 			continue
 		}
-		c.some(p, "CONDSTOP", func(p *resource.Place) bool { return p.Change.Stop }, func(p *resource.Place) bool {
+		c.some(p, "CONDSTOP", func(p *resource.TreeNode) bool { return p.Change.Stop }, func(p *resource.TreeNode) bool {
 			show("stop", p)
 			return true
 		})
@@ -156,7 +156,7 @@ func (c *command) transition(old, next *resource.Tree) {
 			show("stop", p)
 			continue
 		}
-		c.some(p, "CONDSTART", func(p *resource.Place) bool { return p.Change.Start }, func(p *resource.Place) bool {
+		c.some(p, "CONDSTART", func(p *resource.TreeNode) bool { return p.Change.Start }, func(p *resource.TreeNode) bool {
 			if p.Change.Reconfig {
 				show("reconfig", p)
 				return false
@@ -170,7 +170,7 @@ func (c *command) transition(old, next *resource.Tree) {
 // some walks the tree from p and calls `do` for each entry that `needed` selects. `do` returns true if it has
 // also handled the entry's descendants. The walk uses RHCS's unusual order, in which a changed file system is
 // stopped before the script that uses it.
-func (c *command) some(p *resource.Place, word string, needed, do func(*resource.Place) bool) {
+func (c *command) some(p *resource.TreeNode, word string, needed, do func(*resource.TreeNode) bool) {
 	if needed(p) {
 		fmt.Fprintf(c.stdout, "Node %s - %s\n", p.Resource.FullName(), word)
 		if do(p) {

@@ -18,7 +18,7 @@ func (c *command) resources(t *resource.Tree) {
 		}
 		fmt.Fprintln(c.stdout)
 		if r.Type.MaxInstances > 0 {
-			fmt.Fprintf(c.stdout, "Instances: %d/%d\n", r.Places, r.Type.MaxInstances)
+			fmt.Fprintf(c.stdout, "Instances: %d/%d\n", r.Uses, r.Type.MaxInstances)
 		}
 		fmt.Fprintf(c.stdout, "Agent: %s\nAttributes:\n", r.Type.Agent)
 		for _, v := range r.Values {
@@ -49,10 +49,10 @@ func changes(c resource.Change) []string {
 	return words
 }
 
-// places prints resource trees. Each attribute is shown with the value that it has at that position in the
+// printTrees prints resource trees. Each attribute is shown with the value that it has at that position in the
 // tree.
-func (c *command) places(places []*resource.Place, indent string) {
-	for _, p := range places {
+func (c *command) printTrees(nodes []*resource.TreeNode, indent string) {
+	for _, p := range nodes {
 		var flags []string
 		if p.Change.Stop {
 			flags = append(flags, "NEEDSTOP")
@@ -73,7 +73,7 @@ func (c *command) places(places []*resource.Place, indent string) {
 			flags = append(flags, "NON-CRITICAL")
 		}
 		state := ""
-		if c.form.states {
+		if c.compat.states {
 			// S0 means stopped. rg_test does not query cmand, so it shows every entry as stopped.
 			state = " (S0)"
 		}
@@ -85,7 +85,7 @@ func (c *command) places(places []*resource.Place, indent string) {
 			}
 			fmt.Fprintf(c.stdout, "%s  %s = \"%s\";\n", indent, v.Name, value)
 		}
-		c.places(p.Children, indent+"  ")
+		c.printTrees(p.Children, indent+"  ")
 		fmt.Fprintf(c.stdout, "%s}\n", indent)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // rules prints the agents' metadata.
 func (c *command) rules(ctx context.Context) int {
-	c.say("Running in rules mode.")
+	c.progress("Running in rules mode.")
 	if !c.load(ctx) {
 		return 1
 	}

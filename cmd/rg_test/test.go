@@ -42,7 +42,7 @@ func (c *command) parse(args []string) (*conf.Editor, bool) {
 
 // tree builds the resource tree and prints the problems found in it.
 func (c *command) tree(file *conf.Editor) *resource.Tree {
-	tree := resource.Reader{Agents: c.agents, Release: c.form.release}.Read(file.Root())
+	tree := resource.Reader{Agents: c.agents, Release: c.compat.release}.Read(file.Root())
 	for _, n := range tree.Notes {
 		fmt.Fprintln(c.stdout, n)
 	}
@@ -52,7 +52,7 @@ func (c *command) tree(file *conf.Editor) *resource.Tree {
 // test prints a configuration or runs an operation. In args, the file name may be followed by the
 // operation, the resource's type and name and, for migrate, the target node.
 func (c *command) test(ctx context.Context, args []string, noop bool) int {
-	c.say("Running in test mode.")
+	c.progress("Running in test mode.")
 	file, ok := c.parse(args)
 	if !ok {
 		return 0
@@ -74,7 +74,7 @@ func (c *command) test(ctx context.Context, args []string, noop bool) int {
 	}
 	if len(tree.Groups) > 0 {
 		fmt.Fprintln(c.stdout, "=== Resource Tree ===")
-		c.places(tree.Groups, "")
+		c.printTrees(tree.Groups, "")
 	}
 	root := file.Root()
 	rm, ok := root.First("rm")
@@ -92,7 +92,7 @@ func (c *command) delta(ctx context.Context, args []string) int {
 		io.WriteString(c.stdout, "Operation requires two arguments\n"+deltaUsage)
 		return failed
 	}
-	c.say("Running in resource tree delta test mode.")
+	c.progress("Running in resource tree delta test mode.")
 	first, ok := c.parse(args)
 	if !ok || !c.load(ctx) {
 		return 1
@@ -109,9 +109,9 @@ func (c *command) delta(ctx context.Context, args []string) int {
 	fmt.Fprintln(c.stdout, "=== New Resource List ===")
 	c.resources(next)
 	fmt.Fprintln(c.stdout, "=== Old Resource Tree ===")
-	c.places(old.Groups, "")
+	c.printTrees(old.Groups, "")
 	fmt.Fprintln(c.stdout, "=== New Resource Tree ===")
-	c.places(next.Groups, "")
+	c.printTrees(next.Groups, "")
 	c.transition(old, next)
 	return 0
 }

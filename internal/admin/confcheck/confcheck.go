@@ -39,7 +39,7 @@ func (h *Host) Check(ctx context.Context, p Proposal) (findings, effects conf.Fa
 		findings = findings.Since(old)
 		secrets = append(secrets, active.Secrets)
 	}
-	directory := resource.Folder
+	directory := resource.AgentDir
 	if h != nil {
 		findings = append(findings, h.findings(ctx, p, config, active)...)
 		directory = h.Resources

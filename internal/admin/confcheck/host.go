@@ -46,7 +46,7 @@ func ThisHost(configDir string) *Host {
 	return &Host{
 		Name: os.Hostname, Addresses: net.InterfaceAddrs, Resolve: net.DefaultResolver.LookupHost, Group: user.LookupGroup,
 		Fence: &fence.Fencer{Path: os.Getenv("PATH") + ":/usr/sbin:/sbin"},
-		Key:   filepath.Join(configDir, "authkey"), Home: rootsHome(), Autostart: "/etc/libvirt/qemu/autostart", Resources: resource.Folder, Root: "/",
+		Key:   filepath.Join(configDir, "authkey"), Home: rootsHome(), Autostart: "/etc/libvirt/qemu/autostart", Resources: resource.AgentDir, Root: "/",
 		Watchdog: "/dev/watchdog",
 	}
 }
@@ -246,7 +246,7 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 		if now != nil && !slices.ContainsFunc(now.Nodes, func(n conf.Node) bool { return n.Name == l.name || slices.Contains(n.AltNames, l.name) }) {
 			wanted = conf.Unpushable
 		}
-		say := func(severity conf.Severity, format string, args ...any) {
+		report := func(severity conf.Severity, format string, args ...any) {
 			faults = append(faults, doc.FaultAt(severity, l.element, "name", l.name, fmt.Sprintf(format, args...)))
 		}
 		loopback := slices.IndexFunc(l.found, func(a string) bool {
@@ -256,22 +256,22 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 		dns, notFound := errors.AsType[*net.DNSError](l.err)
 		switch {
 		case l.err != nil && notFound && dns.IsNotFound:
-			say(wanted, "%q does not resolve on this host; add it to /etc/hosts on every node", l.name)
+			report(wanted, "%q does not resolve on this host; add it to /etc/hosts on every node", l.name)
 		case l.err != nil:
 			// A warning suffices, because during an update every member repeats the lookup with a longer
 			// timeout.
-			say(conf.Warning, "%q could not be resolved within %v; add it to /etc/hosts on every node", l.name, resolveTime)
+			report(conf.Warning, "%q could not be resolved within %v; add it to /etc/hosts on every node", l.name, resolveTime)
 		case loopback >= 0 && len(c.Nodes) > 1:
 			if len(l.found) > 1 {
 				// The name has other addresses, and corosync may use one of them.
 				wanted = conf.Warning
 			}
-			say(wanted, "%q resolves to the loopback address %s: expected its address on the cluster network", l.name, l.found[loopback])
+			report(wanted, "%q resolves to the loopback address %s: expected its address on the cluster network", l.name, l.found[loopback])
 		case shared >= 0:
-			say(conf.Warning, "%q and %q both resolve to %s: each needs its own address", owners[l.found[shared]], l.name, l.found[shared])
+			report(conf.Warning, "%q and %q both resolve to %s: each needs its own address", owners[l.found[shared]], l.name, l.found[shared])
 		case here != nil && (l.name == here.Name || slices.Contains(here.AltNames, l.name)) && len(local) > 0 &&
 			!slices.ContainsFunc(l.found, func(a string) bool { return local[a] }):
-			say(conf.Warning, "%q is this host, but no local interface has its address %s; check /etc/hosts", l.name, strings.Join(l.found, ", "))
+			report(conf.Warning, "%q is this host, but no local interface has its address %s; check /etc/hosts", l.name, strings.Join(l.found, ", "))
 		}
 		for _, a := range l.found {
 			if owners[a] == "" {

@@ -13,14 +13,14 @@ import (
 )
 
 // ceph checks that, after a failover, VMs with Ceph RBD disks can take over the image locks of the dead node.
-func ceph(ctx context.Context, h *host, say *notes) error {
+func ceph(ctx context.Context, h *host, out *notes) error {
 	onRBD := func(d domxml.Disk) bool { return d.Source.Protocol == "rbd" && d.Writable() }
 	var disks []domxml.Disk
 	for _, m := range h.vms() {
 		disks = append(disks, slices.DeleteFunc(slices.Clone(m.domain.Disks), func(d domxml.Disk) bool { return !onRBD(d) })...)
 	}
 	if _, err := os.Stat(h.survey.Root + storage.CephProgram); err != nil && len(disks) > 0 {
-		say.add("ceph", cluster.FoundWarning, "apt install ceph-common || dnf install ceph-common",
+		out.add("ceph", cluster.FoundWarning, "apt install ceph-common || dnf install ceph-common",
 			"rados is not installed, so the Ceph credentials of VMs and the path to the OSDs are not checked")
 		return nil
 	}
@@ -38,10 +38,10 @@ func ceph(ctx context.Context, h *host, say *notes) error {
 		c := clients[key]
 		switch allowed, err := c.MayBlocklist(ctx, h.survey.Root); {
 		case err != nil:
-			say.add("ceph", cluster.FoundWarning, "ceph auth get client."+c.User+" | grep caps",
+			out.add("ceph", cluster.FoundWarning, "ceph auth get client."+c.User+" | grep caps",
 				fmt.Sprintf("cannot check the capabilities of Ceph's client.%s: %v", c.User, err))
 		case !allowed:
-			say.add("ceph", cluster.FoundError, fmt.Sprintf("ceph auth caps client.%s mon 'profile rbd' osd 'profile rbd pool=%s' # list all its pools", c.User, c.Pool),
+			out.add("ceph", cluster.FoundError, fmt.Sprintf("ceph auth caps client.%s mon 'profile rbd' osd 'profile rbd pool=%s' # list all its pools", c.User, c.Pool),
 				fmt.Sprintf("Ceph's client.%s may not blocklist a dead node, so after a failover its VMs cannot break the image's lock and every write fails", c.User))
 		}
 	}

@@ -65,7 +65,7 @@ const askew = 5 * time.Second
 // running cluster.
 func Compare(all []cluster.Examination, st cluster.Status) []cluster.Finding {
 	var found []cluster.Finding
-	say := func(check, severity, command, text string) {
+	report := func(check, severity, command, text string) {
 		found = append(found, cluster.Finding{Severity: severity, Check: check, Text: text, Command: command})
 	}
 	for _, c := range comparisons {
@@ -86,11 +86,11 @@ func Compare(all []cluster.Examination, st cluster.Status) []cluster.Finding {
 			}
 			switch {
 			case len(who) > 1 && c.differs != "":
-				say(c.subject, c.severity, fill(c.command, what), fmt.Sprintf(c.differs, what, spread(who, c.hidden)))
+				report(c.subject, c.severity, fill(c.command, what), fmt.Sprintf(c.differs, what, spread(who, c.hidden)))
 			case len(all)-len(without) > 1 && c.shared != "":
-				say(c.subject, c.severity, c.command, fmt.Sprintf(c.shared, what, spread(who, true)))
+				report(c.subject, c.severity, c.command, fmt.Sprintf(c.shared, what, spread(who, true)))
 			case len(without) > 0 && c.missing != "":
-				say(c.subject, c.severity, fill(c.command, what), fmt.Sprintf(c.missing, what, spread(who, true), strings.Join(without, ", ")))
+				report(c.subject, c.severity, fill(c.command, what), fmt.Sprintf(c.missing, what, spread(who, true), strings.Join(without, ", ")))
 			}
 		}
 	}

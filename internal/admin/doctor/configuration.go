@@ -23,7 +23,7 @@ func severity(s conf.Severity) string {
 }
 
 // configuration checks the cluster.conf on this node's disk, as ccs_tool check does.
-func configuration(_ context.Context, h *host, say *notes) error {
+func configuration(_ context.Context, h *host, out *notes) error {
 	text, err := conf.ReadFile(h.path(h.File))
 	if err != nil {
 		return err
@@ -37,29 +37,29 @@ func configuration(_ context.Context, h *host, say *notes) error {
 		faults = faults.Since(active.Check())
 	}
 	for _, f := range append(faults, doc.Advice()...) {
-		say.say(severity(f.Severity), "ccs_tool check "+h.File, f.Place()+": "+f.Message)
+		out.report(severity(f.Severity), "ccs_tool check "+h.File, f.Position()+": "+f.Message)
 	}
-	say.fact("configuration", "config_version", strconv.Itoa(c.Version))
-	say.fact("text", "version "+strconv.Itoa(c.Version), digest(text))
+	out.fact("configuration", "config_version", strconv.Itoa(c.Version))
+	out.fact("text", "version "+strconv.Itoa(c.Version), digest(text))
 	return nil
 }
 
 // modes reports unsafe file permissions, such as those of cluster.conf and of root's SSH keys.
-func modes(_ context.Context, h *host, say *notes) error {
+func modes(_ context.Context, h *host, out *notes) error {
 	for _, exposed := range h.Conf.Exposed(h.path(h.File), h.path(h.Home)) {
-		say.warn("ls -l "+h.File+" ~/.ssh", "%s", exposed)
+		out.warn("ls -l "+h.File+" ~/.ssh", "%s", exposed)
 	}
 	return nil
 }
 
 // ringKey checks the corosync authentication key, which keeps other hosts out of the cluster.
-func ringKey(_ context.Context, h *host, say *notes) error {
+func ringKey(_ context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
 	}
 	waits := h.exists(h.KeyFile + conf.PendingKeySuffix)
 	if exposure := h.Conf.Exposure(h.exists(h.KeyFile), waits); exposure != "" {
-		say.advise("ccs_tool genkey", "%s", exposure)
+		out.advise("ccs_tool genkey", "%s", exposure)
 	}
 	kept := ""
 	text, err := os.ReadFile(h.path(h.KeyFile))
@@ -67,18 +67,18 @@ func ringKey(_ context.Context, h *host, say *notes) error {
 	case err == nil:
 		kept = digest(text)
 	case !os.IsNotExist(err) || h.Conf.KeyFile != "":
-		say.fault("ls -l "+h.KeyFile+"; scp OTHERNODE:"+h.KeyFile+" "+h.KeyFile, "cannot read the corosync authentication key: %v", err)
+		out.fault("ls -l "+h.KeyFile+"; scp OTHERNODE:"+h.KeyFile+" "+h.KeyFile, "cannot read the corosync authentication key: %v", err)
 		return nil
 	}
-	say.fact("ring key", "key", kept)
+	out.fact("ring key", "key", kept)
 	return nil
 }
 
 // agents reports missing fence agents, missing programs that they need, and attributes that they do not
 // support.
-func agents(_ context.Context, h *host, say *notes) error {
+func agents(_ context.Context, h *host, out *notes) error {
 	for _, f := range fence.Findings(h.Conf, h.Metadata) {
-		say.say(severity(f.Severity), cmp.Or(f.Command, "ccs_tool check"), f.Message)
+		out.report(severity(f.Severity), cmp.Or(f.Command, "ccs_tool check"), f.Message)
 	}
 	return nil
 }

@@ -34,9 +34,9 @@ func denialLog(ctx context.Context, h *host) (string, error) {
 }
 
 // denials reports what AppArmor or SELinux has denied to managed VMs, migrations and monitoring.
-func denials(ctx context.Context, h *host, say *notes) error {
-	machines := h.vms()
-	if len(machines) == 0 && !h.exists("/sys/fs/selinux/enforce") {
+func denials(ctx context.Context, h *host, out *notes) error {
+	vms := h.vms()
+	if len(vms) == 0 && !h.exists("/sys/fs/selinux/enforce") {
 		return nil
 	}
 	text, err := denialLog(ctx, h)
@@ -48,19 +48,19 @@ func denials(ctx context.Context, h *host, say *notes) error {
 		if !denied.MatchString(line) || strings.Contains(line, "permissive=1") {
 			continue
 		}
-		said := map[string]string{}
+		outputs := map[string]string{}
 		for _, m := range attribute.FindAllStringSubmatch(line, -1) {
-			said[m[1]] = strings.Trim(m[2], `"`)
+			outputs[m[1]] = strings.Trim(m[2], `"`)
 		}
-		who := victim(said, machines)
+		who := victim(outputs, vms)
 		if who == "" || told[who] == maxDenials {
 			continue
 		}
 		told[who]++
-		if said["operation"] != "" {
-			say.warn("journalctl -k -g "+said["profile"], "AppArmor denied %s the operation %s on %s", who, said["operation"], said["name"])
+		if outputs["operation"] != "" {
+			out.warn("journalctl -k -g "+outputs["profile"], "AppArmor denied %s the operation %s on %s", who, outputs["operation"], outputs["name"])
 		} else {
-			say.warn("ausearch -m avc -ts yesterday", "SELinux denied %s (%s) access to %s", who, said["scontext"], said["tcontext"])
+			out.warn("ausearch -m avc -ts yesterday", "SELinux denied %s (%s) access to %s", who, outputs["scontext"], outputs["tcontext"])
 		}
 	}
 	return nil
@@ -68,18 +68,18 @@ func denials(ctx context.Context, h *host, say *notes) error {
 
 // victim returns the managed VM or cluster program that a denial affects, or "". libvirt names a VM's
 // AppArmor profile after the VM's UUID. SELinux types do not distinguish VMs.
-func victim(said map[string]string, machines []vm) string {
-	for _, m := range machines {
-		if m.domain.UUID != "" && strings.HasSuffix(said["profile"], "libvirt-"+m.domain.UUID) {
+func victim(outputs map[string]string, vms []vm) string {
+	for _, m := range vms {
+		if m.domain.UUID != "" && strings.HasSuffix(outputs["profile"], "libvirt-"+m.domain.UUID) {
 			return m.FullName()
 		}
 	}
-	domain, onSocket := said["scontext"], said["tclass"] == "unix_stream_socket" || said["tclass"] == "sock_file"
+	domain, onSocket := outputs["scontext"], outputs["tclass"] == "unix_stream_socket" || outputs["tclass"] == "sock_file"
 	switch {
 	case strings.Contains(domain, ":svirt"):
 		return "a VM"
-	case said["comm"] == "cmand", said["comm"] == "corosync", said["comm"] == "clustat":
-		return said["comm"]
+	case outputs["comm"] == "cmand", outputs["comm"] == "corosync", outputs["comm"] == "clustat":
+		return outputs["comm"]
 	case onSocket && strings.Contains(domain, ":sshd"):
 		return "sshd"
 	case onSocket && strings.Contains(domain, ":virt"):

@@ -13,7 +13,7 @@ import (
 )
 
 // directPath checks the network, the ports and the certificates for the VMs whose memory does not go through SSH.
-func directPath(ctx context.Context, h *host, say *notes) error {
+func directPath(ctx context.Context, h *host, out *notes) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, loginTime, fmt.Errorf("timed out after %v", loginTime))
 	defer cancel()
 	type route struct{ mapping, uri, node string }
@@ -31,14 +31,14 @@ func directPath(ctx context.Context, h *host, say *notes) error {
 			return !tested[r]
 		}
 		if options, _ := vm.MigrateFlags(); slices.ContainsFunc(options, isParallel) {
-			say.advise("editor "+h.File+" # remove the option, or set migration_transport=\"ssh\"",
+			out.advise("editor "+h.File+" # remove the option, or set migration_transport=\"ssh\"",
 				"%s migrates in one stream despite its migrate_options, because QEMU can crash if it loses a parallel stream of the direct path", svc.FullName())
 		}
 		if vm.Memory.TLS && first(h.Node.Name) {
 			if err := h.Certificates(vm); err != nil {
-				report := say.fault
+				report := out.fault
 				if errors.Is(err, cluster.ErrExpires) {
-					report = say.warn
+					report = out.warn
 				}
 				report("ls -l /etc/pki/qemu # see https://libvirt.org/kbase/tlscerts.html", "migrations with TLS need valid certificates on this node: %v", err)
 			}
@@ -47,7 +47,7 @@ func directPath(ctx context.Context, h *host, say *notes) error {
 			if slices.Contains(allowed, n.ID) && first(n.Name) {
 				wg.Go(func() {
 					if err := h.DirectPath(ctx, vm, n.Name); err != nil {
-						say.fault("ip address; nft list ruleset # on both nodes", "VMs cannot migrate from this node to %s on the direct path: %v", n.Name, err)
+						out.fault("ip address; nft list ruleset # on both nodes", "VMs cannot migrate from this node to %s on the direct path: %v", n.Name, err)
 					}
 				})
 			}

@@ -87,7 +87,7 @@ type Host struct {
 // check is one named diagnostic, such as "firewall" or "multipath".
 type check struct {
 	name string
-	look func(ctx context.Context, h *host, say *notes) error // an error means that the check could not complete
+	run  func(ctx context.Context, h *host, out *notes) error // an error means that the check could not complete
 }
 
 // checks returns all checks, in the order in which their findings are shown.
@@ -121,7 +121,7 @@ func examine(ctx context.Context, given Host, all []check, limit time.Duration) 
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
 	h := &host{Host: given, survey: storage.Survey{Root: strings.TrimSuffix(given.Root, "/"), Limit: 5 * time.Second}}
-	h.vms = sync.OnceValue(func() []vm { return readMachines(ctx, given) })
+	h.vms = sync.OnceValue(func() []vm { return readVMs(ctx, given) })
 	h.links = sync.OnceValues(func() (interfaces, error) { return readInterfaces(ctx, given) })
 	e := cluster.Examination{Node: given.Node.Name, Findings: []cluster.Finding{}, Facts: map[string]map[string]string{}}
 	notes := make([]*notes, len(all))
@@ -130,7 +130,7 @@ func examine(ctx context.Context, given Host, all []check, limit time.Duration) 
 		notes[i] = newNotes(c.name, given)
 		ended := make(chan error, 1)
 		ends = append(ends, ended)
-		go func() { ended <- c.look(ctx, h, notes[i]) }()
+		go func() { ended <- c.run(ctx, h, notes[i]) }()
 	}
 	for i := range all {
 		var err error
@@ -182,16 +182,16 @@ func newNotes(check string, h Host) *notes {
 // fault, warn and advise record an error, a warning and advice. command is the command that fixes the
 // problem, and may be empty.
 func (n *notes) fault(command, format string, args ...any) {
-	n.say(cluster.FoundError, command, fmt.Sprintf(format, args...))
+	n.report(cluster.FoundError, command, fmt.Sprintf(format, args...))
 }
 func (n *notes) warn(command, format string, args ...any) {
-	n.say(cluster.FoundWarning, command, fmt.Sprintf(format, args...))
+	n.report(cluster.FoundWarning, command, fmt.Sprintf(format, args...))
 }
 func (n *notes) advise(command, format string, args ...any) {
-	n.say(cluster.FoundAdvice, command, fmt.Sprintf(format, args...))
+	n.report(cluster.FoundAdvice, command, fmt.Sprintf(format, args...))
 }
 
-func (n *notes) say(severity, command, text string) { n.add(n.check, severity, command, text) }
+func (n *notes) report(severity, command, text string) { n.add(n.check, severity, command, text) }
 
 func (n *notes) add(check, severity, command, text string) {
 	text = strings.Join(strings.Fields(n.host.Conf.Secrets.Redact(text)), " ")

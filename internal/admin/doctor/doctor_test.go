@@ -39,12 +39,12 @@ func TestFaults(t *testing.T) {
 		replace(&text, old, new)
 		m[key] = text
 	}
-	const machine, definition = "vm:vm1 ", "/var/lib/cmand/definitions/vm1.xml"
+	const vm, definition = "vm:vm1 ", "/var/lib/cmand/definitions/vm1.xml"
 	for fact, tc := range map[string]struct {
 		plant func(f *fixture)
 		want  string // severity, check, and what the text has; of several, a line each
 	}{
-		"corosync is missing": {func(f *fixture) { delete(f.said, "corosync -v") }, "error releases corosync cannot be started"},
+		"corosync is missing": {func(f *fixture) { delete(f.outputs, "corosync -v") }, "error releases corosync cannot be started"},
 		"cluster.conf has an oddity": {func(f *fixture) { replace(&f.conf, `token="3000"`, `token="3000" netmtu="1"`) },
 			`warning cluster.conf netmtu "1" is ignored`},
 		"a key file that is named and missing": {func(f *fixture) {
@@ -57,16 +57,16 @@ func TestFaults(t *testing.T) {
 		"an address that is nowhere":      {func(f *fixture) { f.names["host1-cluster"] = "192.168.20.19" }, "error links no interface has that address"},
 
 		"one interface": {func(f *fixture) {
-			in(f.said, "ip -json", `"linkinfo":{"info_kind":"bond","info_data":{"mode":"active-backup","miimon":100,"arp_interval":0}},`, "")
+			in(f.outputs, "ip -json", `"linkinfo":{"info_kind":"bond","info_data":{"mode":"active-backup","miimon":100,"arp_interval":0}},`, "")
 		}, "advice links no redundancy; if bond1"},
-		"a bond of one": {func(f *fixture) { in(f.said, "ip -json", `"master":"bond1"`, `"master":"bond0"`) }, "warning links bond1 has 1 interface"},
+		"a bond of one": {func(f *fixture) { in(f.outputs, "ip -json", `"master":"bond1"`, `"master":"bond0"`) }, "warning links bond1 has 1 interface"},
 		"a cable that is out": {func(f *fixture) {
-			in(f.said, "ip -json", `"ifname":"eth3","flags":["SLAVE","UP","LOWER_UP"]`, `"ifname":"eth3","flags":["SLAVE","UP"]`)
+			in(f.outputs, "ip -json", `"ifname":"eth3","flags":["SLAVE","UP","LOWER_UP"]`, `"ifname":"eth3","flags":["SLAVE","UP"]`)
 		}, "warning links eth3, a member of bond1, has no link"},
-		"a bond that looks at no link": {func(f *fixture) { in(f.said, "ip -json", `"miimon":100`, `"miimon":0`) }, "warning links has no link monitoring"},
-		"a mode for no cluster":        {func(f *fixture) { in(f.said, "ip -json", "active-backup", "balance-alb") }, "warning links has mode balance-alb"},
+		"a bond that looks at no link": {func(f *fixture) { in(f.outputs, "ip -json", `"miimon":100`, `"miimon":0`) }, "warning links has no link monitoring"},
+		"a mode for no cluster":        {func(f *fixture) { in(f.outputs, "ip -json", "active-backup", "balance-alb") }, "warning links has mode balance-alb"},
 		"two links over one interface": {func(f *fixture) {
-			in(f.said, "ip -json", `"linkinfo":{"info_kind":"bond","info_data":{"mode":"active-backup","miimon":100,"arp_interval":0}},"addr_info":[`, `"addr_info":[{"local":"192.168.30.11"},`)
+			in(f.outputs, "ip -json", `"linkinfo":{"info_kind":"bond","info_data":{"mode":"active-backup","miimon":100,"arp_interval":0}},"addr_info":[`, `"addr_info":[{"local":"192.168.30.11"},`)
 			replace(&f.conf, `nodeid="1">`, `nodeid="1"><altname name="alt1"/>`)
 			replace(&f.conf, `nodeid="2">`, `nodeid="2"><altname name="alt2"/>`)
 			f.names["alt1"], f.names["alt2"] = "192.168.30.11", "192.168.30.12"
@@ -74,15 +74,15 @@ func TestFaults(t *testing.T) {
 		"a bridge that forgets the ring": {func(f *fixture) {
 			replace(&f.conf, `token="3000"`, `token="3000" secauth="off"`)
 			replace(&f.conf, `<cman `, `<cman transport="udp" `)
-			in(f.said, "ip -json", `"ifname":"bond1","flags":["MASTER","UP","LOWER_UP"],"mtu":1500,`, `"ifname":"bond1","master":"br1","flags":["UP","LOWER_UP"],"mtu":1500,`)
-			in(f.said, "ip -json", `"addr_info":[{"local":"192.168.20.11"}]`, `"addr_info":[]`)
-			in(f.said, "ip -json", `{"ifname":"br0"`, `{"ifname":"br1","flags":["UP","LOWER_UP"],"mtu":1500,"linkinfo":{"info_kind":"bridge","info_data":{"mcast_snooping":1,"mcast_querier":0}},"addr_info":[{"local":"192.168.20.11"}]},{"ifname":"br0"`)
+			in(f.outputs, "ip -json", `"ifname":"bond1","flags":["MASTER","UP","LOWER_UP"],"mtu":1500,`, `"ifname":"bond1","master":"br1","flags":["UP","LOWER_UP"],"mtu":1500,`)
+			in(f.outputs, "ip -json", `"addr_info":[{"local":"192.168.20.11"}]`, `"addr_info":[]`)
+			in(f.outputs, "ip -json", `{"ifname":"br0"`, `{"ifname":"br1","flags":["UP","LOWER_UP"],"mtu":1500,"linkinfo":{"info_kind":"bridge","info_data":{"mcast_snooping":1,"mcast_querier":0}},"addr_info":[{"local":"192.168.20.11"}]},{"ifname":"br0"`)
 		}, "warning links multicast over br1\nadvice ring key neither authenticated"},
 
 		"netmtu is too much":          {func(f *fixture) { replace(&f.conf, `token="3000"`, `token="3000" netmtu="9000"`) }, "warning mtu netmtu of <totem> is 9000, but the MTU of bond1 is 1500"},
-		"large packets are lost":      {func(f *fixture) { f.said["ping -n -q -c 3 -i 0.3 -w 4 -M do -s 1472"] = "!" }, "warning mtu packets of 1500 bytes do not reach host2-cluster"},
-		"nobody answers ping":         {func(f *fixture) { f.said["ping"] = "!" }, "advice mtu does not answer ping"},
-		"the firewall drops the ring": {func(f *fixture) { f.said["nft"] = rules("drop", `{"accept":null}`, match("tcp", "dport", "22")) }, "error firewall drops corosync traffic from host2-cluster"},
+		"large packets are lost":      {func(f *fixture) { f.outputs["ping -n -q -c 3 -i 0.3 -w 4 -M do -s 1472"] = "!" }, "warning mtu packets of 1500 bytes do not reach host2-cluster"},
+		"nobody answers ping":         {func(f *fixture) { f.outputs["ping"] = "!" }, "advice mtu does not answer ping"},
+		"the firewall drops the ring": {func(f *fixture) { f.outputs["nft"] = rules("drop", `{"accept":null}`, match("tcp", "dport", "22")) }, "error firewall drops corosync traffic from host2-cluster"},
 		"a node lets nobody in":       {func(f *fixture) { f.host.Login = func(context.Context, string) error { return errors.New("no key") } }, "error ssh VMs cannot migrate from this node to host2-cluster: no key"},
 
 		"an agent is missing": {func(f *fixture) {
@@ -108,11 +108,11 @@ func TestFaults(t *testing.T) {
 		}, "error resources no agent for <nosuch>\nerror resources neither does a.service\nerror resources /b is not executable\nerror resources ocf:heartbeat:mysql"},
 		"corosync enforces encryption": {func(f *fixture) {
 			replace(&f.conf, `token="3000"`, `token="3000" secauth="off"`)
-			f.said["corosync -v"] += "\nBuilt-in features: enforce_encryption without_udpu pie\n"
+			f.outputs["corosync -v"] += "\nBuilt-in features: enforce_encryption without_udpu pie\n"
 		}, "error releases requires encryption\nadvice ring key after 3.1.10"},
 		"SELinux with auditd": {func(f *fixture) {
 			const avc = "type=AVC msg=audit(1.0:1): avc:  denied  { connectto } for  pid=1 tcontext=u:r:unconfined_service_t:s0 tclass=unix_stream_socket "
-			f.said["ausearch"] = avc + "scontext=u:r:sshd_session_t:s0\n" + avc + "comm=\"clustat\" scontext=u:r:snmpd_t:s0\n" +
+			f.outputs["ausearch"] = avc + "scontext=u:r:sshd_session_t:s0\n" + avc + "comm=\"clustat\" scontext=u:r:snmpd_t:s0\n" +
 				avc + "scontext=u:r:virtqemud_t:s0 permissive=1\n" + avc + "scontext=u:r:httpd_t:s0\n"
 		}, "warning denials SELinux denied sshd\nwarning denials SELinux denied clustat"},
 		"a full disk": {func(f *fixture) {
@@ -122,7 +122,7 @@ func TestFaults(t *testing.T) {
 			f.host.Space = func(string) (Space, error) { return Space{10 << 30, 20 << 30, 1e6, 9}, nil }
 		}, "warning disk space 9 free inodes"},
 
-		"libvirt is silent":         {func(f *fixture) { f.said["virsh -c qemu:///system version"] = "!Failed to connect" }, "error libvirt Failed to connect"},
+		"libvirt is silent":         {func(f *fixture) { f.outputs["virsh -c qemu:///system version"] = "!Failed to connect" }, "error libvirt Failed to connect"},
 		"libvirt-guests is enabled": {func(f *fixture) { f.host.LibvirtGuests = func(string) (bool, string) { return true, "/etc/x" } }, "warning libvirt libvirt-guests is enabled (/etc/x)"},
 		"no lock manager":           {func(f *fixture) { f.host.LockManager = func(string) (string, error) { return "", nil } }, "advice locks disk locking is disabled"},
 		"libvirt starts a machine":  {func(f *fixture) { f.files["/etc/libvirt/qemu/autostart/vm1.xml"] = "" }, "warning autostart enabled for vm:vm1"},
@@ -143,8 +143,8 @@ func TestFaults(t *testing.T) {
 			"warning nfs /srv/nfs is a soft\nwarning nfs /srv/nfs uses NFSv3"},
 		"DRBD without a fencing policy": {func(f *fixture) {
 			f.files["/proc/drbd"] = ""
-			f.said["drbdsetup events2"] = "exists device name:bare minor:0\nexists device name:bare minor:1\nexists device name:safe minor:2\nexists -\n"
-			f.said["drbdsetup show bare"], f.said["drbdsetup show safe"] = "resource bare {\n}\n", "disk {\n    fencing         \tresource-and-stonith;\n}\n"
+			f.outputs["drbdsetup events2"] = "exists device name:bare minor:0\nexists device name:bare minor:1\nexists device name:safe minor:2\nexists -\n"
+			f.outputs["drbdsetup show bare"], f.outputs["drbdsetup show safe"] = "resource bare {\n}\n", "disk {\n    fencing         \tresource-and-stonith;\n}\n"
 		}, "warning drbd resource bare has no fencing policy"},
 		"local NFS locks": {func(f *fixture) { in(f.files, "/proc/self/mountinfo", "nfs:/srv rw", "nfs:/srv rw,local_lock=all") }, "warning nfs keeps its NFS locks"},
 		"a read-only system disk": {func(f *fixture) {
@@ -154,11 +154,11 @@ func TestFaults(t *testing.T) {
 			in(f.files, definition, "type='file' device='disk'><source file='/srv/nfs/vm1.img'/>", "type='network' device='disk'><source protocol='nbd'><host name='127.0.0.1' port='1'/></source>")
 		}, "advice locks does not cover the disk of vm:vm1 on nbd"},
 		"AppArmor": {func(f *fixture) {
-			f.said["journalctl"] = `audit: type=1400 apparmor="DENIED" operation="mknod" class="file" profile="libvirt-0b1d4c35-9a42-4000-8000-000000000001" name="/x.sock" pid=1 comm="qemu"` + "\n" +
+			f.outputs["journalctl"] = `audit: type=1400 apparmor="DENIED" operation="mknod" class="file" profile="libvirt-0b1d4c35-9a42-4000-8000-000000000001" name="/x.sock" pid=1 comm="qemu"` + "\n" +
 				`audit: type=1400 apparmor="DENIED" operation="open" profile="libvirt-0b1d4c35-9a42-4000-8000-00000000ffff" name="/other" pid=1` + "\n"
 		}, "warning denials AppArmor denied vm:vm1 the operation mknod on /x.sock"},
 		"SELinux": {func(f *fixture) {
-			f.said["journalctl"] = `audit: avc:  denied  { write } for  pid=1 comm="qemu-kvm" name="s" scontext=system_u:system_r:svirt_t:s0:c1,c2 tcontext=system_u:object_r:var_t:s0 tclass=dir`
+			f.outputs["journalctl"] = `audit: avc:  denied  { write } for  pid=1 comm="qemu-kvm" name="s" scontext=system_u:system_r:svirt_t:s0:c1,c2 tcontext=system_u:object_r:var_t:s0 tclass=dir`
 		}, "warning denials SELinux denied a VM"},
 
 		"a broken iSCSI session":     {func(f *fixture) { session(f, "FAILED", "automatic") }, "error iscsi with iqn.x has failed (FAILED)"},
@@ -168,14 +168,14 @@ func TestFaults(t *testing.T) {
 		}, "error iscsi there is no iSCSI session with iqn.y"},
 		"a failed path": {func(f *fixture) {
 			f.files["/sys/block/dm-0/dm/uuid"] = "mpath-3600"
-			f.said["dmsetup status"] = "mpatha: 0 2097152 multipath 2 0 0 0 2 1 A 0 1 2 8:16 A 0 0 1 E 0 1 2 8:32 F 1 0 1 \n"
+			f.outputs["dmsetup status"] = "mpatha: 0 2097152 multipath 2 0 0 0 2 1 A 0 1 2 8:16 A 0 0 1 E 0 1 2 8:32 F 1 0 1 \n"
 		}, "warning multipath 1 of 2 paths to the disk mpatha"},
 		"paths that nothing joins": {func(f *fixture) {
 			f.files["/sys/block/sda/device/wwid"], f.files["/sys/block/sdb/device/wwid"] = "naa.6001", "naa.6001"
 		}, "warning multipath sda and sdb are paths to the same disk"},
 		"clvmd": {func(f *fixture) { f.files["/etc/lvm/lvm.conf"] = "# locking_type = 1\n locking_type = 3\n" }, "warning lvm selects clvmd"},
 		"lvmlockd is not there": {func(f *fixture) {
-			f.said["pvs"] = "  vg,u,sanlock,,/dev/sda\n"
+			f.outputs["pvs"] = "  vg,u,sanlock,,/dev/sda\n"
 		}, "error lvm lvmlockd is not running"},
 	} {
 		t.Run(fact, func(t *testing.T) {
@@ -223,10 +223,10 @@ func TestWhoCannotLookSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		e := examine(t.Context(), h, []check{
-			{"deaf", func(_ context.Context, _ *host, say *notes) error {
-				say.advise("", "the password is hush-hush")
+			{"deaf", func(_ context.Context, _ *host, out *notes) error {
+				out.advise("", "the password is hush-hush")
 				time.Sleep(time.Hour)
-				say.fault("", "too late")
+				out.fault("", "too late")
 				return nil
 			}},
 			{"blind", func(context.Context, *host, *notes) error { return errors.New("no eyes") }},
@@ -273,11 +273,11 @@ func TestSlowNames(t *testing.T) {
 }
 
 func TestOmittedFindingsAreCounted(t *testing.T) {
-	e := examine(t.Context(), healthy(t).write(), []check{{"many", func(_ context.Context, _ *host, say *notes) error {
+	e := examine(t.Context(), healthy(t).write(), []check{{"many", func(_ context.Context, _ *host, out *notes) error {
 		for i := range 805 {
-			say.warn("", "warning %d", i)
+			out.warn("", "warning %d", i)
 		}
-		say.fault("", "the last")
+		out.fault("", "the last")
 		return nil
 	}}}, checkTime)
 	if len(e.Findings) != maxFindings || !found(e.Findings, "error many the last") || !found(e.Findings, "warning many 607 more findings are not shown") {

@@ -14,7 +14,7 @@ import (
 var drbdProtected = regexp.MustCompile(`(?m)^\s*(fencing\s+resource-|quorum\s+(majority|all|[2-9]))`)
 
 // replicas reports DRBD resources whose copies can diverge unnoticed (drbd.conf(5)).
-func replicas(ctx context.Context, h *host, say *notes) error {
+func replicas(ctx context.Context, h *host, out *notes) error {
 	if !drbd.Loaded(h.Root) {
 		return nil
 	}
@@ -29,7 +29,7 @@ func replicas(ctx context.Context, h *host, say *notes) error {
 			return err
 		}
 		if !drbdProtected.MatchString(settings) {
-			say.warn("editor /etc/drbd.d/"+d.Resource+".res # set 'fencing resource-and-stonith' and 'fence-peer /usr/lib/fangnetz/fence-peer', then run drbdadm adjust",
+			out.warn("editor /etc/drbd.d/"+d.Resource+".res # set 'fencing resource-and-stonith' and 'fence-peer /usr/lib/fangnetz/fence-peer', then run drbdadm adjust",
 				"DRBD resource %s has no fencing policy, so a failover can start a VM on a copy that was disconnected earlier", d.Resource)
 		}
 	}

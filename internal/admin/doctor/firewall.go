@@ -14,14 +14,14 @@ import (
 // firewall reports rules that are certain to drop incoming corosync traffic, or outgoing traffic that is not
 // a reply. If all nodes allow only replies, no node can send the first packet. Rules that might let the
 // traffic pass are not reported.
-func firewall(ctx context.Context, h *host, say *notes) error {
+func firewall(ctx context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
 	}
 	text, err := h.Run(ctx, "nft", "-j", "list", "ruleset")
 	if errors.Is(err, exec.ErrNotFound) {
 		if old := h.read("/proc/net/ip_tables_names"); old != "" {
-			say.advise("iptables -L INPUT -n -v", "cannot check whether the firewall allows corosync traffic, because nft is not installed")
+			out.advise("iptables -L INPUT -n -v", "cannot check whether the firewall allows corosync traffic, because nft is not installed")
 		}
 		return nil
 	}
@@ -58,11 +58,11 @@ func firewall(ctx context.Context, h *host, say *notes) error {
 				continue
 			}
 			if chain := rules.drops(packet{device: d.Name, from: from, to: here, port: port}); chain != "" {
-				say.fault(h.open(chain, from, port, "saddr"),
+				out.fault(h.open(chain, from, port, "saddr"),
 					"the firewall drops corosync traffic from %s (UDP port %d, chain %s), so the nodes cannot form a cluster", n.Name, port, chain)
 			}
 			if chain := rules.drops(packet{device: d.Name, from: here, to: from, port: port, first: true}); chain != "" {
-				say.warn(h.open(chain, from, port, "daddr"),
+				out.warn(h.open(chain, from, port, "daddr"),
 					"the firewall drops corosync traffic to %s unless that node sends first (UDP port %d, chain %s); if all nodes have this rule, they cannot form a cluster", n.Name, port, chain)
 			}
 		}

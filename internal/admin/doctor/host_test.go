@@ -44,19 +44,19 @@ const healthyLinks = `[
 {"ifname":"br0","flags":["UP","LOWER_UP"],"mtu":1500,"linkinfo":{"info_kind":"bridge","info_data":{"mcast_snooping":1,"mcast_querier":0}},"addr_info":[{"local":"192.168.10.11"}]}
 ]`
 
-const healthyMachine = `<domain type='kvm'><name>vm1</name><uuid>0b1d4c35-9a42-4000-8000-000000000001</uuid>
+const healthyVM = `<domain type='kvm'><name>vm1</name><uuid>0b1d4c35-9a42-4000-8000-000000000001</uuid>
 <devices><emulator>/usr/bin/qemu</emulator>
 <disk type='file' device='disk'><source file='/srv/nfs/vm1.img'/></disk>
 <interface type='bridge'><source bridge='br0'/></interface></devices></domain>`
 
 // fixture is a host of files and answers that a test may spoil.
 type fixture struct {
-	t     *testing.T
-	files map[string]string
-	said  map[string]string // what a command prints, by its beginning; "!": it fails
-	names map[string]string // addresses
-	conf  string
-	host  Host
+	t       *testing.T
+	files   map[string]string
+	outputs map[string]string // what a command prints, by its beginning; "!": it fails
+	names   map[string]string // addresses
+	conf    string
+	host    Host
 
 	problems readiness.Problems // of vm:vm1
 }
@@ -69,10 +69,10 @@ func healthy(t *testing.T) *fixture {
 			"/etc/systemd/logind.conf": "[Login]\n#HandlePowerKey=poweroff\nHandlePowerKey=ignore\n",
 			"/run/systemd/system/x":    "", "/etc/systemd/system/multi-user.target.wants/cmand.service": "",
 			"/etc/rc3.d/S01corosync": "", "/etc/systemd/system/corosync.service": "", // masked
-			"/var/lib/cmand/definitions/vm1.xml": healthyMachine,
+			"/var/lib/cmand/definitions/vm1.xml": healthyVM,
 			"/proc/self/mountinfo":               "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 0:5 / /srv/nfs rw shared:1 - nfs4 nfs:/srv rw\n",
 		},
-		said: map[string]string{
+		outputs: map[string]string{
 			"ip -json": healthyLinks, "ping": "", "corosync -v": "Corosync Cluster Engine, version '3.1.7'\n", "nft": `{"nftables":[]}`,
 			"virsh -c qemu:///system version": "Using API: QEMU 9.0.0\nRunning hypervisor: QEMU 7.2.11\nRunning against daemon: 9.0.0\n",
 			"journalctl":                      "usb 1-1: new device\n",
@@ -112,18 +112,18 @@ func healthy(t *testing.T) *fixture {
 
 func (f *fixture) run(_ context.Context, argv ...string) (string, error) {
 	line, best := strings.Join(argv, " "), ""
-	for begin := range f.said {
+	for begin := range f.outputs {
 		if strings.HasPrefix(line, begin) && len(begin) > len(best) {
 			best = begin
 		}
 	}
-	switch said := f.said[best]; {
+	switch output := f.outputs[best]; {
 	case best == "":
 		return "", exec.ErrNotFound
-	case strings.HasPrefix(said, "!"):
-		return "", fmt.Errorf("%s: exit status 1: %s", argv[0], said[1:])
+	case strings.HasPrefix(output, "!"):
+		return "", fmt.Errorf("%s: exit status 1: %s", argv[0], output[1:])
 	default:
-		return said, nil
+		return output, nil
 	}
 }
 

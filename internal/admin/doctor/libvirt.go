@@ -14,16 +14,16 @@ import (
 
 // libvirt records the versions of libvirtd and QEMU. It also warns if libvirt-guests is enabled, because that
 // service would start and stop VMs independently of cmand.
-func libvirt(ctx context.Context, h *host, say *notes) error {
+func libvirt(ctx context.Context, h *host, out *notes) error {
 	if !slices.ContainsFunc(h.Conf.Services, func(s conf.Service) bool { return s.VM != nil }) {
 		return nil
 	}
 	if on, where := h.LibvirtGuests(h.path("/etc")); on {
-		say.warn("systemctl disable libvirt-guests", "libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages", strings.TrimPrefix(where, strings.TrimSuffix(h.Root, "/")))
+		out.warn("systemctl disable libvirt-guests", "libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages", strings.TrimPrefix(where, strings.TrimSuffix(h.Root, "/")))
 	}
 	text, err := h.Run(ctx, "virsh", "-c", conf.DefaultURI, "version", "--daemon")
 	if errors.Is(err, exec.ErrNotFound) {
-		say.advise("apt-get install libvirt-clients || dnf install libvirt-client", "cannot check the libvirt and QEMU versions, because virsh is not installed")
+		out.advise("apt-get install libvirt-clients || dnf install libvirt-client", "cannot check the libvirt and QEMU versions, because virsh is not installed")
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -31,7 +31,7 @@ func libvirt(ctx context.Context, h *host, say *notes) error {
 		return err
 	}
 	if err != nil {
-		say.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on this node: %v", err)
+		out.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on this node: %v", err)
 		return nil
 	}
 	for line := range strings.Lines(text) {
@@ -39,19 +39,19 @@ func libvirt(ctx context.Context, h *host, say *notes) error {
 		switch what {
 		case "Running hypervisor":
 			name, number, _ := strings.Cut(release, " ")
-			say.fact("release", name, number)
+			out.fact("release", name, number)
 		case "Running against daemon":
-			say.fact("release", "libvirt", release)
+			out.fact("release", "libvirt", release)
 		}
 	}
 	return nil
 }
 
 // autostart reports managed VMs that libvirt would start at boot.
-func autostart(_ context.Context, h *host, say *notes) error {
+func autostart(_ context.Context, h *host, out *notes) error {
 	for _, svc := range h.Conf.Services {
 		if svc.VM != nil && h.exists("/etc/libvirt/qemu/autostart", filepath.Base(svc.Name)+".xml") {
-			say.warn("virsh autostart --disable "+svc.Name, "libvirt autostart is enabled for %s, so this node starts the VM at boot even if it runs on another node", svc.FullName())
+			out.warn("virsh autostart --disable "+svc.Name, "libvirt autostart is enabled for %s, so this node starts the VM at boot even if it runs on another node", svc.FullName())
 		}
 	}
 	return nil
@@ -59,9 +59,9 @@ func autostart(_ context.Context, h *host, say *notes) error {
 
 // locks checks libvirt's disk locking, the last protection against two hosts writing to one disk. It also
 // reports the disks that the locking does not cover.
-func locks(_ context.Context, h *host, say *notes) error {
-	machines := h.vms()
-	if len(h.Conf.Nodes) < 2 || len(machines) == 0 {
+func locks(_ context.Context, h *host, out *notes) error {
+	vms := h.vms()
+	if len(h.Conf.Nodes) < 2 || len(vms) == 0 {
 		return nil
 	}
 	manager, err := h.LockManager(h.path("/etc"))
@@ -69,19 +69,19 @@ func locks(_ context.Context, h *host, say *notes) error {
 		return err
 	}
 	if manager == "" || manager == "nop" {
-		say.advise("editor /etc/libvirt/qemu.conf # lock_manager = \"lockd\"", "libvirt disk locking is disabled (lock_manager in qemu.conf); only fencing and QEMU's file locks prevent two nodes from writing to the same disk")
+		out.advise("editor /etc/libvirt/qemu.conf # lock_manager = \"lockd\"", "libvirt disk locking is disabled (lock_manager in qemu.conf); only fencing and QEMU's file locks prevent two nodes from writing to the same disk")
 		return nil
 	}
 	spaces := lines(h.read("/etc/libvirt/qemu-" + manager + ".conf"))
 	covers := slices.ContainsFunc(spaces, func(line string) bool { return strings.Contains(line, "lockspace_dir") })
-	for _, m := range machines {
+	for _, m := range vms {
 		for _, d := range m.domain.Disks {
 			switch {
 			case !d.Writable():
 			case d.Type == "network":
-				say.advise("virsh dumpxml "+m.Name, "libvirt's lock manager %s does not cover the disk of %s on %s, because it locks only files and block devices", manager, m.FullName(), d.Source.Protocol)
+				out.advise("virsh dumpxml "+m.Name, "libvirt's lock manager %s does not cover the disk of %s on %s, because it locks only files and block devices", manager, m.FullName(), d.Source.Protocol)
 			case d.Type == "block" && manager == "lockd" && !covers:
-				say.warn("editor /etc/libvirt/qemu-lockd.conf # file_lockspace_dir on shared storage", "libvirt's lock on block device %s of %s is not visible to other nodes; set file_lockspace_dir to a shared directory", d.Path(), m.FullName())
+				out.warn("editor /etc/libvirt/qemu-lockd.conf # file_lockspace_dir on shared storage", "libvirt's lock on block device %s of %s is not visible to other nodes; set file_lockspace_dir to a shared directory", d.Path(), m.FullName())
 			}
 		}
 	}

@@ -15,7 +15,7 @@ const secondLink = "man cluster.conf # add an altname, or bond two interfaces wi
 
 // redundancy reports single points of failure in the cluster network. A node needs a bond of two interfaces
 // that are up, a team device, or a second corosync link. The ports of a team device are not checked.
-func redundancy(ctx context.Context, h *host, say *notes) error {
+func redundancy(ctx context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
 	}
@@ -32,59 +32,59 @@ func redundancy(ctx context.Context, h *host, say *notes) error {
 		d := all.with(at)
 		switch {
 		case d == nil:
-			say.fault("ip address; editor /etc/hosts", "this node's name %s resolves to %s, but no interface has that address", name, at)
+			out.fault("ip address; editor /etc/hosts", "this node's name %s resolves to %s, but no interface has that address", name, at)
 			continue
 		case !d.up():
-			say.fault("ip link set "+d.Name+" up", "interface %s, which has the address of %s, has no link", d.Name, name)
+			out.fault("ip link set "+d.Name+" up", "interface %s, which has the address of %s, has no link", d.Name, name)
 		}
-		h.snooping(say, *d)
+		h.snooping(out, *d)
 		base := all.below(*d)
 		if base.Info.Kind == "bond" {
-			all.bond(say, base)
+			all.bond(out, base)
 		}
 		under = append(under, base)
 	}
 	switch {
 	case len(under) == 2 && under[0].Name == under[1].Name && under[0].Info.Kind != "bond":
-		say.warn(secondLink, "both cluster links use %s; if that interface fails, this node is fenced", under[0].Name)
+		out.warn(secondLink, "both cluster links use %s; if that interface fails, this node is fenced", under[0].Name)
 	case len(under) == 1 && len(h.Node.AltNames) == 0 && under[0].Info.Kind != "bond" && under[0].Info.Kind != "team":
-		say.advise(secondLink, "the cluster network has no redundancy; if %s, its cable or its switch fails, this node is fenced", under[0].Name)
+		out.advise(secondLink, "the cluster network has no redundancy; if %s, its cable or its switch fails, this node is fenced", under[0].Name)
 	}
 	return nil
 }
 
 // bond checks the member interfaces, mode and link monitoring of a bond on the cluster network.
-func (all interfaces) bond(say *notes, d device) {
+func (all interfaces) bond(out *notes, d device) {
 	var how struct {
 		Mode   string `json:"mode"`
 		MIIMon int    `json:"miimon"`
 		ARP    int    `json:"arp_interval"`
 	}
 	if err := json.Unmarshal(d.Info.Data, &how); err != nil {
-		say.warn("cat /proc/net/bonding/"+d.Name, "cannot read the configuration of %s: %v", d.Name, err)
+		out.warn("cat /proc/net/bonding/"+d.Name, "cannot read the configuration of %s: %v", d.Name, err)
 		return
 	}
 	show := "cat /proc/net/bonding/" + d.Name
 	slaves := all.ports(d.Name)
 	for _, s := range slaves {
 		if !s.up() {
-			say.warn("ip link set "+s.Name+" up; "+show, "%s, a member of %s, has no link, so the cluster network has lost redundancy", s.Name, d.Name)
+			out.warn("ip link set "+s.Name+" up; "+show, "%s, a member of %s, has no link, so the cluster network has lost redundancy", s.Name, d.Name)
 		}
 	}
 	if len(slaves) < 2 {
-		say.warn(show, "%s has %d interface; the cluster network needs two for redundancy", d.Name, len(slaves))
+		out.warn(show, "%s has %d interface; the cluster network needs two for redundancy", d.Name, len(slaves))
 	}
 	if !slices.Contains(bondModes, how.Mode) {
-		say.warn(show, "%s has mode %s, which is unsuitable for the cluster network; use active-backup (mode=1)", d.Name, how.Mode)
+		out.warn(show, "%s has mode %s, which is unsuitable for the cluster network; use active-backup (mode=1)", d.Name, how.Mode)
 	}
 	if how.MIIMon == 0 && how.ARP == 0 {
-		say.warn(fmt.Sprintf("ip link set %s type bond miimon 100", d.Name), "%s has no link monitoring and cannot detect a failed interface; set miimon=100", d.Name)
+		out.warn(fmt.Sprintf("ip link set %s type bond miimon 100", d.Name), "%s has no link monitoring and cannot detect a failed interface; set miimon=100", d.Name)
 	}
 }
 
 // snooping reports a bridge that will stop forwarding corosync's multicast, because it has IGMP snooping but
 // no querier.
-func (h *host) snooping(say *notes, d device) {
+func (h *host) snooping(out *notes, d device) {
 	var how struct {
 		Snooping int `json:"mcast_snooping"`
 		Querier  int `json:"mcast_querier"`
@@ -93,7 +93,7 @@ func (h *host) snooping(say *notes, d device) {
 		return
 	}
 	if how.Snooping != 0 && how.Querier == 0 {
-		say.warn(fmt.Sprintf("ip link set %s type bridge mcast_querier 1", d.Name),
+		out.warn(fmt.Sprintf("ip link set %s type bridge mcast_querier 1", d.Name),
 			"corosync uses multicast over %s, which has IGMP snooping but no querier; the nodes will lose contact after a few minutes", d.Name)
 	}
 }

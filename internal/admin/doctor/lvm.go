@@ -16,12 +16,12 @@ var clvm = regexp.MustCompile(`(?m)^\s*locking_type\s*=\s*3`)
 
 // volumeGroups checks the locking of volume groups that several nodes use. RHCS used clvmd; current LVM uses
 // lvmlockd (lvmlockd(8)).
-func volumeGroups(ctx context.Context, h *host, say *notes) error {
+func volumeGroups(ctx context.Context, h *host, out *notes) error {
 	if clvm.MatchString(h.read("/etc/lvm/lvm.conf")) {
-		say.warn("lvmconf --enable-cluster", "lvm.conf selects clvmd (locking_type = 3), which LVM no longer supports; use lvmlockd")
+		out.warn("lvmconf --enable-cluster", "lvm.conf selects clvmd (locking_type = 3), which LVM no longer supports; use lvmlockd")
 	}
 	for _, group := range lvm.Command(h.Run).ClusteredGroups(ctx) {
-		say.fault(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s", group),
+		out.fault(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s", group),
 			"volume group %s was clustered with clvmd, so LVM skips it; when no old host uses it any more, convert it on one node", group)
 	}
 	all, err := lvm.Command(h.Run).PhysicalVolumes(ctx)
@@ -40,21 +40,21 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 			if g.LockType == "sanlock" {
 				fix = "systemctl enable --now lvmlockd lvmlocks; vgchange --lock-start " + g.Group
 			}
-			say.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so this node cannot activate its volumes", g.Group, g.LockType)
+			out.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so this node cannot activate its volumes", g.Group, g.LockType)
 		case !shared && g.SystemID == "":
 			// Identify the group by both UUID and disk, because cloned hosts have separate local groups with
 			// the same UUID.
 			if id := h.survey.DeviceID(ctx, g.Device); id != "" && !strings.Contains(id, "QEMU") {
-				say.fact("volume group", g.GroupUUID+" on "+id, g.Group)
+				out.fact("volume group", g.GroupUUID+" on "+id, g.Group)
 			}
 		}
 	}
-	return unusableGroups(ctx, h, say, all)
+	return unusableGroups(ctx, h, out, all)
 }
 
 // unusableGroups reports shared volume groups that belong to another cluster, and devices of this cluster's
 // groups that are missing from LVM's devices file. `visible` lists the devices that LVM uses.
-func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.PhysicalVolume) error {
+func unusableGroups(ctx context.Context, h *host, out *notes, visible []lvm.PhysicalVolume) error {
 	hasDevicesFile := h.exists("/etc/lvm/devices/system.devices")
 	if !hasDevicesFile && !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.LockType == "dlm" }) {
 		return nil
@@ -66,10 +66,10 @@ func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.Phys
 		switch foreign := d.Cluster != "" && d.Cluster != h.Conf.Name; {
 		case hidden && !foreign:
 			// The suggested command is "lvm lvmdevices", because Debian installs no lvmdevices executable.
-			say.warn("lvm lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so this node cannot use the shared volume group %s", d.Device, d.Group)
+			out.warn("lvm lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so this node cannot use the shared volume group %s", d.Device, d.Group)
 		case foreign && !hidden && !reported[d.Group]:
 			reported[d.Group] = true
-			say.warn(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s # only if no other cluster uses it", d.Group),
+			out.warn(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s # only if no other cluster uses it", d.Group),
 				"volume group %s belongs to the cluster %s, so %s cannot use its volumes", d.Group, d.Cluster, h.Conf.Name)
 		}
 	}

@@ -22,13 +22,13 @@ const (
 
 // names checks the forward and reverse lookups of the node names in cluster.conf. Slow lookups delay cmand,
 // sshd and corosync.
-func names(ctx context.Context, h *host, say *notes) error {
+func names(ctx context.Context, h *host, out *notes) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, nameTime, fmt.Errorf("timed out after %v", nameTime))
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range h.Conf.Nodes {
 		for _, name := range addressNames(n) {
-			wg.Go(func() { h.name(ctx, say, name) })
+			wg.Go(func() { h.name(ctx, out, name) })
 		}
 	}
 	wg.Wait()
@@ -39,7 +39,7 @@ func names(ctx context.Context, h *host, say *notes) error {
 func addressNames(n conf.Node) []string { return append([]string{n.Name}, n.AltNames...) }
 
 // name checks the forward and reverse lookup of one name.
-func (h *host) name(ctx context.Context, say *notes, name string) {
+func (h *host) name(ctx context.Context, out *notes, name string) {
 	hosts := fmt.Sprintf("getent ahosts %s; editor /etc/hosts", name)
 	began := time.Now()
 	at, err := h.locate(ctx, name)
@@ -48,20 +48,20 @@ func (h *host) name(ctx context.Context, say *notes, name string) {
 	case errors.Is(err, errLoopback) && len(h.Conf.Nodes) == 1:
 		return
 	case err != nil:
-		say.fault(hosts, "cannot resolve %s to a usable address: %v; add the name to /etc/hosts on every node", name, err)
+		out.fault(hosts, "cannot resolve %s to a usable address: %v; add the name to /etc/hosts on every node", name, err)
 		return
 	case took > slowName && !h.listed(name):
 		// Names in /etc/hosts are exempt, because their lookup is slow only if the host is busy.
-		say.warn(hosts, "name resolution took %v for %s; add the name to /etc/hosts on every node", took.Round(100*time.Millisecond), name)
+		out.warn(hosts, "name resolution took %v for %s; add the name to /etc/hosts on every node", took.Round(100*time.Millisecond), name)
 	}
-	say.fact("address", name, at.String())
+	out.fact("address", name, at.String())
 	began = time.Now()
 	// wait.Call enforces the timeout even if the resolver ignores ctx.
 	wait.Call(ctx, func(ctx context.Context) ([]string, error) {
 		return h.Reverse(ctx, at.String()) // only the duration matters, not the result
 	})
 	if took := time.Since(began); took > slowAddr && !h.listed(at.String()) {
-		say.warn(hosts, "reverse DNS lookup takes more than %v for %s (%s), which delays SSH logins and the start of cmand; add the address to /etc/hosts", slowAddr, at, name)
+		out.warn(hosts, "reverse DNS lookup takes more than %v for %s (%s), which delays SSH logins and the start of cmand; add the address to /etc/hosts", slowAddr, at, name)
 	}
 }
 

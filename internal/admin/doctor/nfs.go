@@ -9,7 +9,7 @@ import (
 )
 
 // nfs checks the options of the NFS mounts that VMs write to (nfs(5)).
-func nfs(h *host, say *notes, uses map[string][]readiness.Target) {
+func nfs(h *host, out *notes, uses map[string][]readiness.Target) {
 	written := map[string]bool{}
 	for _, targets := range uses {
 		for _, t := range targets {
@@ -24,7 +24,7 @@ func nfs(h *host, say *notes, uses map[string][]readiness.Target) {
 			continue
 		}
 		warn := func(options, text string) {
-			say.add("nfs", cluster.FoundWarning, "editor /etc/fstab # use the options "+options+", then mount it again", m.Point+text)
+			out.add("nfs", cluster.FoundWarning, "editor /etc/fstab # use the options "+options+", then mount it again", m.Point+text)
 		}
 		if m.Has("soft") || m.Has("softerr") {
 			warn("hard", " is a soft NFS mount, so a slow server causes I/O errors that can corrupt a guest's data")

@@ -12,18 +12,18 @@ import (
 const OldCode = "old code"
 
 // oldCode reports whether the node needs a reboot, and names each process that an upgrade has left running.
-func oldCode(_ context.Context, h *host, say *notes) error {
+func oldCode(_ context.Context, h *host, out *notes) error {
 	report := outdated.Inspect(h.Root)
 	reboot := "clusvcadm --reboot " + cluster.ShellWord(h.Node.Name)
 	if reasons := report.Reasons(); len(reasons) > 0 {
-		say.warn(reboot, "this node needs a reboot: %s", strings.Join(reasons, "; "))
+		out.warn(reboot, "this node needs a reboot: %s", strings.Join(reasons, "; "))
 	}
 	for _, p := range report.Processes {
 		remedy := reboot
 		if p.VM != "" {
 			remedy += " # or migrate the VM, which gives it a new QEMU"
 		}
-		say.warn(remedy, "%s", p)
+		out.warn(remedy, "%s", p)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func headers(a netip.Addr) int {
 
 // packets checks whether MTU-sized packets from this node reach the other nodes. If only small packets get
 // through, migrations hang.
-func packets(ctx context.Context, h *host, say *notes) error {
+func packets(ctx context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
 	}
@@ -38,13 +38,13 @@ func packets(ctx context.Context, h *host, say *notes) error {
 		if d == nil {
 			continue // the "links" check reports that no interface has the address
 		}
-		say.fact("mtu", fmt.Sprintf("link %d", link), strconv.Itoa(d.MTU))
+		out.fact("mtu", fmt.Sprintf("link %d", link), strconv.Itoa(d.MTU))
 		if h.Conf.Totem.NetMTU > d.MTU {
-			say.warn(fmt.Sprintf("ip link set %s mtu %d", d.Name, h.Conf.Totem.NetMTU), "netmtu of <totem> is %d, but the MTU of %s is %d", h.Conf.Totem.NetMTU, d.Name, d.MTU)
+			out.warn(fmt.Sprintf("ip link set %s mtu %d", d.Name, h.Conf.Totem.NetMTU), "netmtu of <totem> is %d, but the MTU of %s is %d", h.Conf.Totem.NetMTU, d.Name, d.MTU)
 		}
 		for _, n := range h.peers() {
 			if link < len(addressNames(n)) {
-				wg.Go(func() { h.ping(ctx, say, addressNames(n)[link], d.MTU) })
+				wg.Go(func() { h.ping(ctx, out, addressNames(n)[link], d.MTU) })
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func packets(ctx context.Context, h *host, say *notes) error {
 
 // ping sends MTU-sized packets with the don't-fragment flag to another node. If they are lost, it tries small
 // packets.
-func (h *host) ping(ctx context.Context, say *notes, name string, mtu int) {
+func (h *host) ping(ctx context.Context, out *notes, name string, mtu int) {
 	to, err := h.locate(ctx, name)
 	if err != nil {
 		return // the "names" check reports the lookup error
@@ -67,10 +67,10 @@ func (h *host) ping(ctx context.Context, say *notes, name string, mtu int) {
 	switch err := send(mtu); {
 	case err == nil || ctx.Err() != nil:
 	case errors.Is(err, exec.ErrNotFound):
-		say.advise("apt-get install iputils-ping || dnf install iputils", "cannot check the path MTU to the other nodes, because ping is not installed")
+		out.advise("apt-get install iputils-ping || dnf install iputils", "cannot check the path MTU to the other nodes, because ping is not installed")
 	case send(576) != nil:
-		say.advise(again, "%s (%s) does not answer ping, so the path MTU cannot be checked", name, to)
+		out.advise(again, "%s (%s) does not answer ping, so the path MTU cannot be checked", name, to)
 	default:
-		say.warn(again, "packets of %d bytes do not reach %s (%s), but small packets do; set the same MTU on all nodes and switches", mtu, name, to)
+		out.warn(again, "packets of %d bytes do not reach %s (%s), but small packets do; set the same MTU on all nodes and switches", mtu, name, to)
 	}
 }

@@ -23,11 +23,11 @@ const (
 // processors records this node's CPU model for each VM that uses host-passthrough and may run on other
 // nodes. Compare warns if the models differ, because live migration may then crash the guest. It also records
 // the input of Baseline.
-func processors(ctx context.Context, h *host, say *notes) error {
+func processors(ctx context.Context, h *host, out *notes) error {
 	model := readiness.HostCPU(h.Root)
 	for _, m := range h.vms() {
 		if m.domain.SeesHostCPU() && !m.alone && model != "" {
-			say.fact("processor", m.FullName(), model)
+			out.fact("processor", m.FullName(), model)
 		}
 	}
 	if !slices.ContainsFunc(h.vms(), func(m vm) bool { return !m.alone }) {
@@ -46,8 +46,8 @@ func processors(ctx context.Context, h *host, say *notes) error {
 	}
 	for _, mode := range caps.Modes {
 		if mode.Name == "host-model" && mode.Model != "" {
-			say.fact(hostModel, "cpu", "<cpu>"+oneLine(mode.Content)+"</cpu>")
-			say.fact(hostModel, "name", model)
+			out.fact(hostModel, "cpu", "<cpu>"+oneLine(mode.Content)+"</cpu>")
+			out.fact(hostModel, "name", model)
 		}
 	}
 	return nil

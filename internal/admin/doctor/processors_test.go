@@ -13,7 +13,7 @@ import (
 func TestBaseline(t *testing.T) {
 	node := func(name, model string) cluster.Examination {
 		f := healthy(t)
-		f.said["virsh -c qemu:///system domcapabilities"] = "<domainCapabilities><cpu><mode name='maximum'/><mode name='host-model'>\n <model>" +
+		f.outputs["virsh -c qemu:///system domcapabilities"] = "<domainCapabilities><cpu><mode name='maximum'/><mode name='host-model'>\n <model>" +
 			model + "</model>\n <vendor>Intel</vendor>\n</mode><mode name='custom'><model>486</model></mode></cpu></domainCapabilities>"
 		e := examine(t.Context(), f.write(), []check{{"processors", processors}}, checkTime)
 		e.Node = name

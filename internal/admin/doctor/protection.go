@@ -43,7 +43,7 @@ func Protection(ctx context.Context, st cluster.Status, ask func(context.Context
 	for _, s := range st.Services {
 		if largest > 0 && s.Size.Memory > largest {
 			warn("capacity", "", "", fmt.Sprintf("%s fits on no node: it needs %s and the largest online node has %s for VMs", s.Name, s.Size.Memory, largest))
-		} else if s.AwaitsRoom && s.Incident != nil {
+		} else if s.AwaitsCapacity && s.Incident != nil {
 			warn("capacity", "", "", s.Incident.Describe(s.Name))
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 // quorum reports a running cmand without quorum. It reports nothing if cmand does not answer, because the
 // doctor may be run before cmand has ever been started.
-func quorum(ctx context.Context, h *host, say *notes) error {
+func quorum(ctx context.Context, h *host, out *notes) error {
 	if h.Status == nil {
 		return nil
 	}
@@ -17,7 +17,7 @@ func quorum(ctx context.Context, h *host, say *notes) error {
 	if err != nil {
 		return nil
 	}
-	quorumDevice(st, say)
+	quorumDevice(st, out)
 	if st.Quorate {
 		return nil
 	}
@@ -27,6 +27,6 @@ func quorum(ctx context.Context, h *host, say *notes) error {
 			advice = m.Problem
 		}
 	}
-	say.fault("cman_tool nodes", "this node has no quorum and cannot start services; %s", advice)
+	out.fault("cman_tool nodes", "this node has no quorum and cannot start services; %s", advice)
 	return nil
 }

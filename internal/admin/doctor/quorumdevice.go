@@ -3,7 +3,7 @@ package doctor
 import "fangnetz/internal/model/cluster"
 
 // quorumDevice reports problems that would keep the quorum device from breaking the tie in the next failure.
-func quorumDevice(st cluster.Status, say *notes) {
+func quorumDevice(st cluster.Status, out *notes) {
 	d := st.Device
 	if d == nil {
 		return
@@ -14,24 +14,24 @@ func quorumDevice(st cluster.Status, say *notes) {
 	}
 	switch {
 	case d.Disk != nil && d.Disk.Unused:
-		say.warn("mkqdisk -L", "the quorum disk %s has never worked on this node, so two_node applies and fencing decides a split; remove <quorumd> or provide the disk: %s", d.Name, d.Problem)
+		out.warn("mkqdisk -L", "the quorum disk %s has never worked on this node, so two_node applies and fencing decides a split; remove <quorumd> or provide the disk: %s", d.Name, d.Problem)
 		return
 	case !d.Voting:
-		say.fault(command, "the %s %s does not vote on this node: %s", d.Title(), d.Name, d.Problem)
+		out.fault(command, "the %s %s does not vote on this node: %s", d.Title(), d.Name, d.Problem)
 	case d.Problem != "":
-		say.warn(command, "the %s %s is about to stop voting on this node: %s", d.Title(), d.Name, d.Problem)
+		out.warn(command, "the %s %s is about to stop voting on this node: %s", d.Title(), d.Name, d.Problem)
 	}
 	if d.Disk == nil {
 		return
 	}
 	for i, h := range d.Disk.Heuristics {
 		if h.Misses > 0 {
-			say.warn(command, "heuristic %d of the quorum disk fails; the score is %d, and %d is required", i+1, d.Disk.Score, d.Disk.MinScore)
+			out.warn(command, "heuristic %d of the quorum disk fails; the score is %d, and %d is required", i+1, d.Disk.Score, d.Disk.MinScore)
 		}
 	}
 	for _, m := range st.Members {
 		if d.Voting && m.Online && !m.Local && !d.Disk.Visible.Has(m.ID) {
-			say.warn("mkqdisk -d -L", "%s is a member but is not active on the quorum disk; check its heuristics, and that it uses the same LUN", m.Name)
+			out.warn("mkqdisk -d -L", "%s is a member but is not active on the quorum disk; check its heuristics, and that it uses the same LUN", m.Name)
 		}
 	}
 }

@@ -19,7 +19,7 @@ var units = map[string][]string{
 
 // resources reports cluster resources that this node also mounts or starts by itself at boot; mounting a file
 // system on two nodes corrupts it. resources also reports missing scripts and agents.
-func resources(ctx context.Context, h *host, say *notes) error {
+func resources(ctx context.Context, h *host, out *notes) error {
 	text, err := conf.ReadFile(h.path(h.File))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the "cluster.conf" check reports the missing file
@@ -32,19 +32,19 @@ func resources(ctx context.Context, h *host, say *notes) error {
 		return err
 	}
 	if rm, ok := doc.Root().First("rm"); ok {
-		atBoot(h, say, rm, mounts.Fstab(h.Root))
+		atBoot(h, out, rm, mounts.Fstab(h.Root))
 	}
-	return missingSoftware(ctx, h, say, doc)
+	return missingSoftware(ctx, h, out, doc)
 }
 
 // atBoot reports the resources below parent that are also in fstab or enabled at boot.
-func atBoot(h *host, say *notes, parent conf.Element, fstab mounts.Table) {
+func atBoot(h *host, out *notes, parent conf.Element, fstab mounts.Table) {
 	for _, e := range parent.Elements() {
 		attr := func(name string) string { v, _ := e.Attr(name); return v }
 		if e.Name() == "fs" {
 			for _, m := range fstab {
 				if (m.Device == attr("device") || m.Point == filepath.Clean(attr("mountpoint"))) && !m.Has("noauto") {
-					say.fault("editor /etc/fstab", "%s is in /etc/fstab and is also the cluster resource fs %q; mounting it on two nodes corrupts the file system", m.Point, attr("name"))
+					out.fault("editor /etc/fstab", "%s is in /etc/fstab and is also the cluster resource fs %q; mounting it on two nodes corrupts the file system", m.Point, attr("name"))
 				}
 			}
 		}
@@ -54,9 +54,9 @@ func atBoot(h *host, say *notes, parent conf.Element, fstab mounts.Table) {
 		}
 		for _, name := range starts {
 			if h.starts(name) {
-				say.warn("systemctl disable "+name, "%s is enabled at boot and is also the cluster resource %s %q, so it could run on two nodes", name, e.Name(), attr("name"))
+				out.warn("systemctl disable "+name, "%s is enabled at boot and is also the cluster resource %s %q, so it could run on two nodes", name, e.Name(), attr("name"))
 			}
 		}
-		atBoot(h, say, e, fstab)
+		atBoot(h, out, e, fstab)
 	}
 }

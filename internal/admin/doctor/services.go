@@ -16,14 +16,14 @@ import (
 var foreign = []string{"corosync", "pacemaker"}
 
 // services reports conflicting system services that start at boot, and reports if cmand is not enabled at boot.
-func services(_ context.Context, h *host, say *notes) error {
+func services(_ context.Context, h *host, out *notes) error {
 	for _, name := range foreign {
 		if h.starts(name) {
-			say.warn("systemctl disable --now "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
+			out.warn("systemctl disable --now "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
 		}
 	}
 	if h.exists("/run/systemd/system") && !slices.ContainsFunc([]string{"cmand", "cman", "rgmanager"}, h.starts) {
-		say.advise("systemctl enable cmand", "cmand does not start at boot, so this node will not rejoin after a power failure or fencing")
+		out.advise("systemctl enable cmand", "cmand does not start at boot, so this node will not rejoin after a power failure or fencing")
 	}
 	return nil
 }
@@ -41,16 +41,16 @@ func (h *Host) starts(name string) bool {
 var runtimeWatchdog = regexp.MustCompile(`(?m)^\s*RuntimeWatchdogSec\s*=\s*(\S+)`)
 
 // watchdog checks that cmand can use a watchdog device, which resets this node if its kernel hangs.
-func watchdog(_ context.Context, h *host, say *notes) error {
+func watchdog(_ context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil // a single node cannot lose quorum
 	}
 	if len(h.glob("/dev/watchdog*")) == 0 {
-		say.advise("modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf", "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
+		out.advise("modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf", "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
 	}
 	for _, file := range append([]string{"/etc/systemd/system.conf"}, h.glob("/etc/systemd/system.conf.d/*.conf")...) {
 		if m := runtimeWatchdog.FindStringSubmatch(h.read(file)); m != nil && m[1] != "0" && m[1] != "off" {
-			say.warn("editor "+file+"; systemctl daemon-reexec", "systemd holds the watchdog device that cmand needs (RuntimeWatchdogSec=%s in %s); set the value to 0", m[1], file)
+			out.warn("editor "+file+"; systemctl daemon-reexec", "systemd holds the watchdog device that cmand needs (RuntimeWatchdogSec=%s in %s); set the value to 0", m[1], file)
 		}
 	}
 	return nil
@@ -60,13 +60,13 @@ func watchdog(_ context.Context, h *host, say *notes) error {
 var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
 
 // fenceMethods checks that the node has a fence method that works after it has lost power.
-func fenceMethods(_ context.Context, h *host, say *notes) error {
+func fenceMethods(_ context.Context, h *host, out *notes) error {
 	if h.Conf.FencedOnlyByBMC(*h.Node) {
 		second := "a PDU, or fence_watchdog, which needs no device"
 		if h.Conf.TwoNode { // an isolated node keeps quorum, and does not reset itself
 			second = "a PDU"
 		}
-		say.advise("editor "+h.File+" # add a second <method>, such as "+second,
+		out.advise("editor "+h.File+" # add a second <method>, such as "+second,
 			"every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual")
 	}
 	return nil
@@ -74,7 +74,7 @@ func fenceMethods(_ context.Context, h *host, say *notes) error {
 
 // powerButton reports a node that would shut down gracefully, and so delay fencing, if its BMC simulated a
 // press of the power button.
-func powerButton(_ context.Context, h *host, say *notes) error {
+func powerButton(_ context.Context, h *host, out *notes) error {
 	if !h.exists("/run/systemd/system") {
 		return nil
 	}
@@ -86,7 +86,7 @@ func powerButton(_ context.Context, h *host, say *notes) error {
 		}
 	}
 	if pressed && does != "ignore" {
-		say.advise(`mkdir -p /etc/systemd/logind.conf.d; printf '[Login]\nHandlePowerKey=ignore\n' >/etc/systemd/logind.conf.d/fence.conf; systemctl restart systemd-logind`,
+		out.advise(`mkdir -p /etc/systemd/logind.conf.d; printf '[Login]\nHandlePowerKey=ignore\n' >/etc/systemd/logind.conf.d/fence.conf; systemctl restart systemd-logind`,
 			"a fence device that presses the power button triggers a graceful shutdown, which delays fencing by minutes; set HandlePowerKey=ignore")
 	}
 	return nil
@@ -99,9 +99,9 @@ const (
 )
 
 // space checks the free space and inodes in the directories that cmand, corosync and libvirt write to.
-func space(ctx context.Context, h *host, say *notes) error {
+func space(ctx context.Context, h *host, out *notes) error {
 	if p := readiness.Probe(ctx, readiness.Node{Root: h.survey.Root}, readiness.SystemDisk(filepath.Dir(h.File), h.StateDir, h.RunDir)); p != nil {
-		say.problem(*p, nil)
+		out.problem(*p, nil)
 	}
 	var errs error
 	seen := map[Space]bool{} // file systems already checked, identified by their measurements
@@ -116,10 +116,10 @@ func space(ctx context.Context, h *host, say *notes) error {
 		}
 		seen[s] = true
 		if s.Free < littleSpace && s.Free < s.Size/littleShare {
-			say.warn("df -h "+dir, "%s has %d MiB left; configuration updates or the start of cmand may fail", dir, s.Free>>20)
+			out.warn("df -h "+dir, "%s has %d MiB left; configuration updates or the start of cmand may fail", dir, s.Free>>20)
 		}
 		if s.Inodes > 0 && s.FreeInodes < s.Inodes/(5*littleShare) {
-			say.warn("df -i "+dir, "%s has %d free inodes; configuration updates or the start of cmand may fail", dir, s.FreeInodes)
+			out.warn("df -i "+dir, "%s has %d free inodes; configuration updates or the start of cmand may fail", dir, s.FreeInodes)
 		}
 	}
 	return errs

@@ -16,7 +16,7 @@ import (
 )
 
 // lockManager reports storage that is not ready, and lockspaces that are blocked.
-func lockManager(ctx context.Context, h *host, say *notes) error {
+func lockManager(ctx context.Context, h *host, out *notes) error {
 	if h.Status != nil {
 		// The error is ignored: if cmand does not answer, there is no storage state to report.
 		st, _ := h.Status(ctx)
@@ -24,9 +24,9 @@ func lockManager(ctx context.Context, h *host, say *notes) error {
 			switch s := m.Storage; {
 			case !m.Local || s == nil:
 			case s.Blocks():
-				say.fault("journalctl -u cmand", "this node accepts no services because its shared storage is not ready: %s", s.Reason)
+				out.fault("journalctl -u cmand", "this node accepts no services because its shared storage is not ready: %s", s.Reason)
 			case s.State == cluster.StorageUnavailable:
-				say.warn("", "shared storage is configured but cannot start: %s", s.Reason)
+				out.warn("", "shared storage is configured but cannot start: %s", s.Reason)
 			}
 		}
 	}
@@ -35,12 +35,12 @@ func lockManager(ctx context.Context, h *host, say *notes) error {
 		return nil
 	}
 	if err := files.CheckDLMConf(); err != nil {
-		say.fault("editor /etc/dlm/dlm.conf", "%v", err)
+		out.fault("editor /etc/dlm/dlm.conf", "%v", err)
 	}
 	list, err := h.Run(ctx, "dlm_tool", "ls")
 	for _, space := range dlm.Parse(list) {
 		if space.AwaitsFencing {
-			say.fault("fence_tool ls -n # repair the fence device, or power the node off and run fence_ack_manual",
+			out.fault("fence_tool ls -n # repair the fence device, or power the node off and run fence_ack_manual",
 				"DLM lockspace %s is blocked until a failed node is fenced", space.Name)
 		}
 	}
@@ -49,11 +49,11 @@ func lockManager(ctx context.Context, h *host, say *notes) error {
 
 // gfs2 checks the superblocks of the GFS2 file systems in fstab, the mount table and cluster.conf. It also
 // reports GFS2 entries in fstab that lack noauto.
-func gfs2(ctx context.Context, h *host, say *notes) error {
+func gfs2(ctx context.Context, h *host, out *notes) error {
 	files := storage.Host{Root: h.Root}
 	for _, m := range files.ConfiguredMounts() {
 		if !m.Has("noauto") {
-			say.warn("editor /etc/fstab # add the option noauto", "systemd tries to mount the GFS2 file system %s before DLM runs, which delays the boot; with noauto, only cmand mounts it", m.Point)
+			out.warn("editor /etc/fstab # add the option noauto", "systemd tries to mount the GFS2 file system %s before DLM runs, which delays the boot; with noauto, only cmand mounts it", m.Point)
 		}
 	}
 	mounts := append(files.ConfiguredMounts(), files.ActiveMounts()...)
@@ -67,10 +67,10 @@ func gfs2(ctx context.Context, h *host, say *notes) error {
 			continue
 		}
 		checked[m.Point] = true
-		if err := h.superblock(ctx, say, m); errors.Is(err, exec.ErrNotFound) {
-			say.warn("", "cannot check GFS2 file systems; install the package gfs2-utils")
+		if err := h.superblock(ctx, out, m); errors.Is(err, exec.ErrNotFound) {
+			out.warn("", "cannot check GFS2 file systems; install the package gfs2-utils")
 		} else if err != nil {
-			say.warn("", "cannot check the GFS2 file system on %s: %v", m.Device, err)
+			out.warn("", "cannot check the GFS2 file system on %s: %v", m.Device, err)
 		}
 	}
 	return nil
@@ -93,14 +93,14 @@ var (
 	journal   = regexp.MustCompile(`\bjournal\d+\b`)
 )
 
-func (h *host) superblock(ctx context.Context, say *notes, m storage.Mount) error {
+func (h *host) superblock(ctx context.Context, out *notes, m storage.Mount) error {
 	text, err := h.Run(ctx, "tunegfs2", "-l", m.Device)
 	if err != nil {
 		return err
 	}
 	overridden := slices.ContainsFunc(m.Options, func(o string) bool { return strings.HasPrefix(o, "locktable=") })
 	if table := lockTable.FindStringSubmatch(text); table != nil && table[1] != h.Conf.Name && !overridden {
-		say.fault(fmt.Sprintf("tunegfs2 -o locktable=%s:%s %s # only when no host has it mounted", h.Conf.Name, table[2], m.Device),
+		out.fault(fmt.Sprintf("tunegfs2 -o locktable=%s:%s %s # only when no host has it mounted", h.Conf.Name, table[2], m.Device),
 			"the GFS2 file system on %s belongs to the cluster %s, so %s cannot mount it", m.Device, table[1], h.Conf.Name)
 	}
 	if text, err = h.Run(ctx, "gfs2_edit", "-p", "jindex", m.Device); err != nil {
@@ -109,7 +109,7 @@ func (h *host) superblock(ctx context.Context, say *notes, m storage.Mount) erro
 	names := journal.FindAllString(text, -1)
 	slices.Sort(names)
 	if journals, nodes := len(slices.Compact(names)), len(h.Conf.Nodes); journals > 0 && journals < nodes {
-		say.warn(fmt.Sprintf("gfs2_jadd -J 32 -j %d %s", nodes-journals, m.Point),
+		out.warn(fmt.Sprintf("gfs2_jadd -J 32 -j %d %s", nodes-journals, m.Point),
 			"the GFS2 file system on %s has %s, so only %d of the %d nodes can mount it", m.Device, cluster.Plural(journals, "journal"), journals, nodes)
 	}
 	return nil

@@ -8,20 +8,20 @@ import (
 func TestSharedStorageFindings(t *testing.T) {
 	for want, plant := range map[string]func(f *fixture){
 		"":                                     func(*fixture) {},
-		"--lock-type dlm old":                  func(f *fixture) { f.said["sh -c vgs"] = "  Skipping clustered VG old.\n" },
-		"locktable=examplecluster:x /dev/vg/x": func(f *fixture) { f.said["tunegfs2"] = "Lock table: other:x\n" },
-		"gfs2_jadd -J 32 -j 1 /x":              func(f *fixture) { f.said["gfs2_edit"] = "File journal0\n" },
+		"--lock-type dlm old":                  func(f *fixture) { f.outputs["sh -c vgs"] = "  Skipping clustered VG old.\n" },
+		"locktable=examplecluster:x /dev/vg/x": func(f *fixture) { f.outputs["tunegfs2"] = "Lock table: other:x\n" },
+		"gfs2_jadd -J 32 -j 1 /x":              func(f *fixture) { f.outputs["gfs2_edit"] = "File journal0\n" },
 		"add the option noauto":                func(f *fixture) { f.files["/etc/fstab"] = "/dev/vg/x /x gfs2 defaults" },
-		"lockspace x is blocked":               func(f *fixture) { f.said["dlm_tool"] += "new status    wait fencing\n" },
+		"lockspace x is blocked":               func(f *fixture) { f.outputs["dlm_tool"] += "new status    wait fencing\n" },
 		"does not fence through cmand":         func(f *fixture) { f.files["/etc/dlm/dlm.conf"] = "log_debug=1\n" },
 		"eth0, the uplink of bridge br0": func(f *fixture) {
-			f.said["ip -json"] = `[{"ifname":"eth0","flags":["UP"],"master":"br0"},
+			f.outputs["ip -json"] = `[{"ifname":"eth0","flags":["UP"],"master":"br0"},
 				{"ifname":"vnet0","flags":["UP","LOWER_UP"],"master":"br0","linkinfo":{"info_kind":"tun"}},` + healthyLinks[1:]
 		},
 	} {
 		f := healthy(t)
 		f.files["/etc/fstab"], f.files["/dev/vg/x"], f.files["/sys/kernel/dlm/x"] = "/dev/vg/x /x gfs2 noauto", "", ""
-		f.said["dlm_tool"], f.said["tunegfs2"], f.said["gfs2_edit"] = "name x\n", "Lock table: examplecluster:x\n", "File journal0\nFile journal1\n"
+		f.outputs["dlm_tool"], f.outputs["tunegfs2"], f.outputs["gfs2_edit"] = "name x\n", "Lock table: examplecluster:x\n", "File journal0\nFile journal1\n"
 		plant(f)
 		found := Examine(t.Context(), f.write()).Findings
 		if len(found) != min(len(want), 1) || want != "" && !strings.Contains(found[0].Text+found[0].Command, want) {

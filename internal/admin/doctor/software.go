@@ -11,8 +11,8 @@ import (
 )
 
 // missingSoftware reports the scripts and agents that this node lacks for services that may run on it.
-func missingSoftware(ctx context.Context, h *host, say *notes, doc *conf.Document) error {
-	agents, _, err := resource.Known(ctx, h.path(resource.Folder))
+func missingSoftware(ctx context.Context, h *host, out *notes, doc *conf.Document) error {
+	agents, _, err := resource.Known(ctx, h.path(resource.AgentDir))
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func missingSoftware(ctx context.Context, h *host, say *notes, doc *conf.Documen
 			if m.Script != "" {
 				remedy = "install -m 755 SCRIPT " + m.Script
 			}
-			say.fault(remedy, "%s cannot start on this node: %s", svc.FullName(), m.Problem)
+			out.fault(remedy, "%s cannot start on this node: %s", svc.FullName(), m.Problem)
 		}
 	}
 	return nil

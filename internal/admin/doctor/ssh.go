@@ -14,14 +14,14 @@ import (
 const loginTime = 45 * time.Second
 
 // logins checks that this node can log in to the other nodes over SSH, as a VM migration does.
-func logins(ctx context.Context, h *host, say *notes) error {
+func logins(ctx context.Context, h *host, out *notes) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, loginTime, fmt.Errorf("timed out after %v", loginTime))
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range h.peers() {
 		wg.Go(func() {
 			if err := h.Login(ctx, n.Name); err != nil {
-				say.fault(readiness.LoginRemedy(n.Name, err), "VMs cannot migrate from this node to %s: %v", n.Name, err)
+				out.fault(readiness.LoginRemedy(n.Name, err), "VMs cannot migrate from this node to %s: %v", n.Name, err)
 			}
 		})
 	}

@@ -11,14 +11,14 @@ import (
 )
 
 // iscsi reports iSCSI sessions that have failed, are missing, or would not survive a reboot (iscsiadm(8)).
-func iscsi(_ context.Context, h *host, say *notes) error {
+func iscsi(_ context.Context, h *host, out *notes) error {
 	logged := map[string]bool{}
 	for _, dir := range h.glob("/sys/class/iscsi_session/session*") {
 		target, state := h.read(dir, "targetname"), h.read(dir, "state")
 		logged[target] = true
-		say.fact("iscsi", target, "")
+		out.fact("iscsi", target, "")
 		if state != "LOGGED_IN" {
-			say.fault("iscsiadm -m session -P 1; iscsiadm -m node -T "+target+" --login", "the iSCSI session with %s has failed (%s), so I/O to its disks hangs", target, state)
+			out.fault("iscsiadm -m session -P 1; iscsiadm -m node -T "+target+" --login", "the iSCSI session with %s has failed (%s), so I/O to its disks hangs", target, state)
 		}
 	}
 	kept := map[string]bool{}
@@ -33,13 +33,13 @@ func iscsi(_ context.Context, h *host, say *notes) error {
 			}
 			kept[target] = kept[target] || startup == "automatic" || startup == "onboot"
 			if startup == "automatic" && !logged[target] {
-				say.fault("iscsiadm -m node -T "+target+" --login", "there is no iSCSI session with %s, although the target is configured for automatic login", target)
+				out.fault("iscsiadm -m node -T "+target+" --login", "there is no iSCSI session with %s, although the target is configured for automatic login", target)
 			}
 		}
 	}
 	for target := range logged {
 		if !kept[target] {
-			say.warn("iscsiadm -m node -T "+target+" -o update -n node.startup -v automatic", "the iSCSI session with %s will not be restored after a reboot", target)
+			out.warn("iscsiadm -m node -T "+target+" -o update -n node.startup -v automatic", "the iSCSI session with %s will not be restored after a reboot", target)
 		}
 	}
 	return nil
@@ -50,7 +50,7 @@ func iscsi(_ context.Context, h *host, say *notes) error {
 var pathState = regexp.MustCompile(` (\d+:\d+) ([AF])\b`)
 
 // multipath reports failed paths to disks, and disks with several paths that are in no multipath map.
-func multipath(ctx context.Context, h *host, say *notes) error {
+func multipath(ctx context.Context, h *host, out *notes) error {
 	loose := map[string][]string{} // disks that are in no map, by WWID
 	for _, dir := range h.glob("/sys/block/sd*") {
 		id := h.read(dir, "device/wwid")
@@ -61,7 +61,7 @@ func multipath(ctx context.Context, h *host, say *notes) error {
 	}
 	for _, paths := range loose {
 		if len(paths) > 1 {
-			say.warn("apt-get install multipath-tools || dnf install device-mapper-multipath; multipath -v2", "%s are paths to the same disk, but multipath does not manage them, so a failed path does not fail over", strings.Join(paths, " and "))
+			out.warn("apt-get install multipath-tools || dnf install device-mapper-multipath; multipath -v2", "%s are paths to the same disk, but multipath does not manage them, so a failed path does not fail over", strings.Join(paths, " and "))
 		}
 	}
 	isMap := func(dir string) bool { return strings.HasPrefix(h.read(dir, "dm/uuid"), "mpath-") }
@@ -87,11 +87,11 @@ func multipath(ctx context.Context, h *host, say *notes) error {
 		switch {
 		case len(paths) == 0: // the line is not in a known multipath status format
 		case failed == len(paths):
-			say.fault("multipath -ll "+name, "all paths to the disk %s have failed", name)
+			out.fault("multipath -ll "+name, "all paths to the disk %s have failed", name)
 		case failed > 0:
-			say.warn("multipath -ll "+name, "%d of %d paths to the disk %s have failed", failed, len(paths), name)
+			out.warn("multipath -ll "+name, "%d of %d paths to the disk %s have failed", failed, len(paths), name)
 		case len(paths) == 1:
-			say.warn("multipath -ll "+name, "there is only one path to the disk %s", name)
+			out.warn("multipath -ll "+name, "there is only one path to the disk %s", name)
 		}
 	}
 	return nil

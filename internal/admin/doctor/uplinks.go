@@ -8,7 +8,7 @@ import (
 )
 
 // uplinks reports the bridges on this node that have lost their uplink, whether or not a VM uses them.
-func uplinks(_ context.Context, h *host, say *notes) error {
+func uplinks(_ context.Context, h *host, out *notes) error {
 	devices, _ := h.links() // the "links" check reports the error
 	var all readiness.Links
 	for _, d := range devices {
@@ -16,7 +16,7 @@ func uplinks(_ context.Context, h *host, say *notes) error {
 	}
 	for _, l := range all {
 		if p := all.LostUplink(l); p != nil && l.Kind == "bridge" && l.Up {
-			say.problem(*p, nil)
+			out.problem(*p, nil)
 		}
 	}
 	return nil

@@ -19,9 +19,9 @@ type vm struct {
 	alone  bool          // true if this is the only node that may run the VM
 }
 
-// readMachines reads the definitions of all VMs that may run on this node. It ignores errors, because
+// readVMs reads the definitions of all VMs that may run on this node. It ignores errors, because
 // vmReadiness reports them.
-func readMachines(ctx context.Context, h Host) []vm {
+func readVMs(ctx context.Context, h Host) []vm {
 	var all []vm
 	for _, svc := range readiness.VMsOf(h.Conf, h.Node.ID) {
 		text, err := h.Definition(svc)
@@ -35,11 +35,11 @@ func readMachines(ctx context.Context, h Host) []vm {
 }
 
 // disks records the IDs of the block devices that the VMs write to, for comparison between nodes.
-func disks(ctx context.Context, h *host, say *notes) error {
+func disks(ctx context.Context, h *host, out *notes) error {
 	for _, m := range h.vms() {
 		for _, d := range m.domain.Disks {
 			if id := h.survey.DeviceID(ctx, d.Path()); id != "" && d.Writable() {
-				say.fact("disk", d.Path(), id)
+				out.fact("disk", d.Path(), id)
 			}
 		}
 	}
@@ -48,16 +48,16 @@ func disks(ctx context.Context, h *host, say *notes) error {
 
 // vmReadiness checks that this node has what its VMs need, such as storage and bridges, and records the
 // problems as findings.
-func vmReadiness(ctx context.Context, h *host, say *notes) error {
+func vmReadiness(ctx context.Context, h *host, out *notes) error {
 	vms := readiness.VMsOf(h.Conf, h.Node.ID)
 	if len(vms) == 0 {
 		return nil
 	}
 	report := h.Readiness(ctx, readiness.Request{VMs: vms, Pinned: readiness.Pinned(h.Conf), Timeout: checkTime - 5*time.Second})
 	if report.HostUUID != "" {
-		say.fact("host uuid", report.HostUUID, "libvirt")
+		out.fact("host uuid", report.HostUUID, "libvirt")
 	}
-	nfs(h, say, report.Uses)
+	nfs(h, out, report.Uses)
 	var problems []readiness.Problem
 	// The keys hold only the severity and the text, because the other fields differ between VMs.
 	services := map[readiness.Problem][]string{}
@@ -71,19 +71,19 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 		}
 	}
 	for _, p := range problems {
-		say.problem(p, services[readiness.Problem{Severity: p.Severity, Text: p.Text}])
+		out.problem(p, services[readiness.Problem{Severity: p.Severity, Text: p.Text}])
 	}
 	for _, svc := range vms {
 		if h.XMLFile != nil {
 			if path, text := h.XMLFile(svc); text != "" {
-				say.fact("definition", path, digest([]byte(text)))
+				out.fact("definition", path, digest([]byte(text)))
 			}
 		}
 		if h.DiskDifferences == nil {
 			continue
 		}
 		for _, difference := range h.DiskDifferences(svc) {
-			say.add("disks", cluster.FoundWarning, "virsh domblklist "+svc.Name,
+			out.add("disks", cluster.FoundWarning, "virsh domblklist "+svc.Name,
 				svc.FullName()+": "+difference+"; the cluster keeps the disks that the VM last ran on, but update the definition or XML file if the change is permanent")
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 var capacityVerbs = []verb{
-	{name: "memory", form: "SUBJECT SIZE", help: "set the memory of a node or a VM, such as 64G or 512M", run: (*World).setMemory},
+	{name: "memory", syntax: "SUBJECT SIZE", help: "set the memory of a node or a VM, such as 64G or 512M", run: (*World).setMemory},
 	{name: "capacity", help: "show each node's memory, waiting services and anti-affinity violations", answer: (*World).capacity},
 	{name: "protection", help: "show the services that would not survive the failure of a node", answer: (*World).protection},
 }

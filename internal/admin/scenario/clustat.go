@@ -18,17 +18,17 @@ func Clustat(st cluster.Status) string {
 	fmt.Fprintf(&b, "Cluster Status for %s\nMember Status: %s\n\n", st.Cluster.Name, quorum)
 	fmt.Fprintf(&b, " %-40s %-4s %s\n %-40s %-4s %s\n", "Member Name", "ID", "Status", "------ ----", "----", "------")
 	for _, m := range st.Members {
-		words := "Offline"
+		text := "Offline"
 		if m.Online {
-			words = "Online"
+			text = "Online"
 		}
 		if !m.Configured {
-			words += ", Estranged"
+			text += ", Estranged"
 		}
 		if m.Manager && len(st.Services) > 0 {
-			words += ", rgmanager"
+			text += ", rgmanager"
 		}
-		fmt.Fprintf(&b, " %-40.40s %4d %s\n", m.Name, m.ID, words)
+		fmt.Fprintf(&b, " %-40.40s %4d %s\n", m.Name, m.ID, text)
 	}
 	if d := st.Device; d != nil {
 		state := "Offline"

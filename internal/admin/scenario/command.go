@@ -13,11 +13,11 @@ import (
 
 // verb is one command of the scenario language.
 type verb struct {
-	name, form, help string
-	text             string // the kind of inline text that may follow the command; empty if it takes none
-	run              func(w *World, v string, a *args) error
-	answer           func(w *World, a *args) string // set instead of run for a query, which changes nothing
-	silent           bool                           // true for a setup command, which prints nothing in manual mode
+	name, syntax, help string
+	text               string // the kind of inline text that may follow the command; empty if it takes none
+	run                func(w *World, v string, a *args) error
+	answer             func(w *World, a *args) string // set instead of run for a query, which changes nothing
+	silent             bool                           // true for a setup command, which prints nothing in manual mode
 }
 
 // verbs lists all commands except otherVerbs, in the order of the manual.
@@ -54,7 +54,7 @@ func (w *World) Do(c Command, text string) (string, error) {
 	if w.m == nil && v.name != "cluster" {
 		return "", fmt.Errorf("%s: no configuration is loaded; use --config or the cluster command", c.Verb)
 	}
-	a, err := w.parseArgs(v.form, c.Args)
+	a, err := w.parseArgs(v.syntax, c.Args)
 	if _, ok := err.(misfit); ok {
 		return "", fmt.Errorf("%s: %v; usage: %s", c.Verb, err, v.usage())
 	}
@@ -151,21 +151,21 @@ func help(names ...string) (string, error) {
 
 // otherVerbs lists the meta commands, for help. cmand simulate implements exit itself.
 var otherVerbs = []verb{
-	{name: "clusvcadm", form: "OPTION...", help: "run a clusvcadm command line, such as -M vm:web -m node2"},
-	{name: "verbose", form: "COMMAND", help: "also show log lines, history and probes"},
-	{name: "help", form: "[COMMAND]", help: "describe one command, or list all"},
+	{name: "clusvcadm", syntax: "OPTION...", help: "run a clusvcadm command line, such as -M vm:web -m node2"},
+	{name: "verbose", syntax: "COMMAND", help: "also show log lines, history and probes"},
+	{name: "help", syntax: "[COMMAND]", help: "describe one command, or list all"},
 	{name: "exit", help: "exit the simulator (alias: quit)"},
 }
 
 // typed translates a clusvcadm command line into a scenario command.
 func typed(words []string) (Command, error) {
-	const form = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE, --undrain NODE, --reboot NODE|all or --cancel-reboot"
+	const syntax = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE, --undrain NODE, --reboot NODE|all or --cancel-reboot"
 	var c Command
 	var more []string
 	var overriding string // the first cluster-wide option, which overrides all other valid options
 	for opt, err := range getopt.Parse(words, "lSue:M:d:r:n:c:m:FR:s:Z:U:q", "drain:", "undrain:", "maintenance:", "rebalance", "reboot:", "stop-vms", "cancel-reboot") {
 		if err != nil {
-			return c, fmt.Errorf("%v; expected %s", err, form)
+			return c, fmt.Errorf("%v; expected %s", err, syntax)
 		}
 		name := "--" + opt.Long
 		if opt.Letter != 0 {
@@ -197,14 +197,14 @@ func typed(words []string) (Command, error) {
 		return Command{Verb: overriding}, nil
 	}
 	if c.Verb == "" {
-		return c, fmt.Errorf("no action given; expected %s", form)
+		return c, fmt.Errorf("no action given; expected %s", syntax)
 	}
 	c.Args = append(c.Args, more...)
 	return c, nil
 }
 
 // usage returns the syntax of the command.
-func (v verb) usage() string { return strings.TrimSpace(v.preferredName() + " " + v.form) }
+func (v verb) usage() string { return strings.TrimSpace(v.preferredName() + " " + v.syntax) }
 
 func (w *World) reset(_ string, a *args) error {
 	next, err := New(a.text)
@@ -218,17 +218,17 @@ func (w *World) reset(_ string, a *args) error {
 
 // nodeVerbs are the commands that simulate node events.
 var nodeVerbs = []verb{
-	{name: "up", form: "NODE...", help: "start or restart cmand on the nodes", run: func(w *World, _ string, a *args) error {
+	{name: "up", syntax: "NODE...", help: "start or restart cmand on the nodes", run: func(w *World, _ string, a *args) error {
 		w.quorate = true
 		w.join(a.nodes...)
 		return nil
 	}},
-	{name: "wary", form: "NODE...", help: "form a cluster after an unclean shutdown", run: func(w *World, _ string, a *args) error {
+	{name: "wary", syntax: "NODE...", help: "form a cluster after an unclean shutdown", run: func(w *World, _ string, a *args) error {
 		w.quorate, w.unclean = true, true
 		w.join(a.nodes...)
 		return nil
 	}},
-	{name: "down", form: "NODE...", help: "power the nodes off", run: func(w *World, _ string, a *args) error {
+	{name: "down", syntax: "NODE...", help: "power the nodes off", run: func(w *World, _ string, a *args) error {
 		for _, id := range a.nodes {
 			w.powerOff(id)
 			w.memberLeft(id, cluster.NodeDown)
@@ -236,7 +236,7 @@ var nodeVerbs = []verb{
 		w.view()
 		return nil
 	}},
-	{name: "cut", form: "NODE...", help: "disconnect the nodes; their services keep running", run: func(w *World, _ string, a *args) error {
+	{name: "cut", syntax: "NODE...", help: "disconnect the nodes; their services keep running", run: func(w *World, _ string, a *args) error {
 		for _, id := range a.nodes {
 			if w.verifiesFencing(id) {
 				w.surviveUnseen(id)
@@ -247,9 +247,9 @@ var nodeVerbs = []verb{
 		w.view()
 		return nil
 	}},
-	{name: "killed", form: "NODE", help: "kill cmand; corosync and services keep running", run: (*World).cmandEnds},
-	{name: "left", form: "NODE", help: "complete a graceful exit of cmand", run: (*World).cmandEnds},
-	{name: "ready", form: "NODE", help: "evaluate all services for this node only, as rgmanager did on joining", run: func(w *World, _ string, a *args) error {
+	{name: "killed", syntax: "NODE", help: "kill cmand; corosync and services keep running", run: (*World).cmandEnds},
+	{name: "left", syntax: "NODE", help: "complete a graceful exit of cmand", run: (*World).cmandEnds},
+	{name: "ready", syntax: "NODE", help: "evaluate all services for this node only, as rgmanager did on joining", run: func(w *World, _ string, a *args) error {
 		if !w.up.Has(a.nodes[0]) || !w.quorate {
 			return fmt.Errorf("%s is down or has no quorum", w.name(a.nodes[0]))
 		}
@@ -257,24 +257,24 @@ var nodeVerbs = []verb{
 		w.act(w.m.Consider(a.nodes[0]))
 		return nil
 	}},
-	{name: "leave", form: "NODE", help: "ask cmand to leave gracefully", run: (*World).leave},
-	{name: "shutdown", form: "NODE", help: "shut the host down, applying shutdown_policy", run: (*World).leave},
+	{name: "leave", syntax: "NODE", help: "ask cmand to leave gracefully", run: (*World).leave},
+	{name: "shutdown", syntax: "NODE", help: "shut the host down, applying shutdown_policy", run: (*World).leave},
 	{name: "quorate", help: "give the cluster quorum", run: (*World).verdict},
 	{name: "inquorate", help: "make the cluster lose quorum", run: (*World).verdict},
-	{name: "fenced", form: "NODE", help: "let the pending fence attempt succeed", run: func(w *World, _ string, a *args) error {
+	{name: "fenced", syntax: "NODE", help: "let the pending fence attempt succeed", run: func(w *World, _ string, a *args) error {
 		return w.fenced(a.nodes[0], "")
 	}},
-	{name: "unfenced", form: "NODE", help: "let the pending fence attempt fail", run: func(w *World, _ string, a *args) error {
+	{name: "unfenced", syntax: "NODE", help: "let the pending fence attempt fail", run: func(w *World, _ string, a *args) error {
 		return w.fenced(a.nodes[0], "exit status 1")
 	}},
-	{name: "fence_node", form: "NODE", help: "fence the node manually", run: (*World).fenceNode},
-	{name: "acknowledge", form: "NODE", help: "power the node off and confirm that manually", run: (*World).acknowledge},
+	{name: "fence_node", syntax: "NODE", help: "fence the node manually", run: (*World).fenceNode},
+	{name: "acknowledge", syntax: "NODE", help: "power the node off and confirm that manually", run: (*World).acknowledge},
 	{name: "elapse", help: "expire the oldest pending timer", run: func(w *World, _ string, _ *args) error { return w.elapse() }},
 	{name: "settle", help: "complete all pending fencing and timers", run: func(w *World, _ string, _ *args) error {
 		w.settle()
 		return nil
 	}},
-	{name: "clock", form: "NODE SECONDS [behind]", help: "set the node's clock offset", run: func(w *World, _ string, a *args) error {
+	{name: "clock", syntax: "NODE SECONDS [behind]", help: "set the node's clock offset", run: func(w *World, _ string, a *args) error {
 		if w.clockAhead[a.nodes[0]] = int64(a.number["SECONDS"]) * 1000; a.given["behind"] {
 			w.clockAhead[a.nodes[0]] *= -1
 		}
@@ -282,14 +282,14 @@ var nodeVerbs = []verb{
 		w.tick()
 		return nil
 	}},
-	{name: "pass", form: "SECONDS", help: "advance the time used for restart limits", silent: true, run: func(w *World, _ string, a *args) error {
+	{name: "pass", syntax: "SECONDS", help: "advance the time used for restart limits", silent: true, run: func(w *World, _ string, a *args) error {
 		w.now += int64(a.number["SECONDS"]) * 1000
 		w.tick()
 		return nil
 	}},
 	{name: "manual", help: "control fencing, timers and quorum with commands", silent: true, run: (*World).automatic},
 	{name: "automatic", help: "handle fencing, timers and quorum automatically", silent: true, run: (*World).automatic},
-	{name: "node", form: "NODE [online] [offline]", help: "set the node's initial state", silent: true, run: (*World).assumeNode},
+	{name: "node", syntax: "NODE [online] [offline]", help: "set the node's initial state", silent: true, run: (*World).assumeNode},
 }
 
 func (w *World) cmandEnds(v string, a *args) error {
@@ -303,7 +303,7 @@ func (w *World) cmandEnds(v string, a *args) error {
 }
 
 func (w *World) leave(v string, a *args) error {
-	w.step(rgmanager.Leaving{Node: a.nodes[0], At: w.now, Host: v == "shutdown"})
+	w.step(rgmanager.Leaving{Node: a.nodes[0], At: w.now, HostShutdown: v == "shutdown"})
 	return nil
 }
 
@@ -357,7 +357,7 @@ func (w *World) fenceNode(_ string, a *args) error {
 		w.powerOff(id)
 	}
 	w.step(rgmanager.Fenced{Victim: id, At: w.now,
-		ByHand: &rgmanager.ByHand{ID: fmt.Sprint(w.requests), From: others[0], By: "root@" + w.name(others[0]), Incarnation: w.m.Incarnation(id)}})
+		FenceNode: &rgmanager.ManualFence{ID: fmt.Sprint(w.requests), From: others[0], By: "root@" + w.name(others[0]), Incarnation: w.m.Incarnation(id)}})
 	if w.reached.Has(id) && !w.lies(id) {
 		w.powerOff(id)
 		w.memberLeft(id, cluster.NodeDown)

@@ -11,7 +11,7 @@ import (
 var quorumVerbs = []verb{
 	{name: "device-down", help: "make the quorum disk or arbiter fail", run: (*World).switchDevice},
 	{name: "device-up", help: "restore the quorum disk or arbiter", run: (*World).switchDevice},
-	{name: "expected", form: "NUMBER", help: "run cman_tool expected -e", run: (*World).expectVotes},
+	{name: "expected", syntax: "NUMBER", help: "run cman_tool expected -e", run: (*World).expectVotes},
 }
 
 func (w *World) switchDevice(v string, _ *args) error {
@@ -41,7 +41,7 @@ func (w *World) expectVotes(_ string, a *args) error {
 // votes reports whether the nodes in the corosync membership have quorum. A working quorum device adds its
 // votes.
 func (w *World) votes() bool {
-	t := w.m.Conf().Tally(w.reached, w.reached, w.m.ExpectedByHand)
+	t := w.m.Conf().Tally(w.reached, w.reached, w.m.ExpectedOverride)
 	return len(w.reached) > 0 && (t.EnoughWithoutDevice() || t.Enough() && !w.deviceDown)
 }
 
@@ -55,7 +55,7 @@ func (w *World) storeEpochs() {
 		w.epochs[id] = w.m.Epochs()
 	}
 	if !w.deviceDown {
-		w.diskStamp = w.diskStamp.Merge(w.m.Stamp())
+		w.epochStamp = w.epochStamp.Merge(w.m.EpochStamp())
 	}
 }
 
@@ -74,7 +74,7 @@ func (w *World) confirmStores() {
 		}
 	}
 	if w.m.AwaitsDiskEpoch() && !w.deviceDown {
-		w.step(rgmanager.DiskEpoch{Ring: w.m.Ring, Epoch: w.diskStamp.Epoch, Missed: w.diskStamp.Missed})
+		w.step(rgmanager.DiskEpoch{Ring: w.m.Ring, Epoch: w.epochStamp.Epoch, Missed: w.epochStamp.Missed})
 	}
 }
 

@@ -100,19 +100,19 @@ func (w *World) end(a rgmanager.Action) {
 			w.step(ev)
 		}
 	case rgmanager.Unfence:
-		w.step(rgmanager.Unfenced{Op: a.Op, Node: a.On, At: w.now, Error: says(h.How("unfence", a.On.String()).Do(nil))})
+		w.step(rgmanager.Unfenced{Op: a.Op, Node: a.On, At: w.now, Error: errorText(h.How("unfence", a.On.String()).Do(nil))})
 	case rgmanager.Find:
 		w.step(w.found(a))
 	case rgmanager.Start:
 		if err := cmp.Or(h.How("begin", a.Service).Do(nil), h.OldCopy(a.Service)); err != nil {
-			w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: says(err), Unstarted: true})
+			w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: errorText(err), Unstarted: true})
 			return
 		}
 		h.Defined[a.Service] = h.Defined[a.Service] || !w.defined
 		others := w.hosts.On(a.Service).Without(a.On)
 		err := h.Start(a.Service, a.Definition)
 		for _, id := range others {
-			if err == nil && !w.hosts.Host(id).Runs[a.Service].ByHand {
+			if err == nil && !w.hosts.Host(id).Runs[a.Service].Manual {
 				w.broken = fmt.Errorf("%s while it runs on %s", w.m.Named(a.String()), w.name(id))
 				return
 			}
@@ -166,15 +166,15 @@ func (w *World) migrated(a rgmanager.Migrate) rgmanager.Done {
 		}
 	}
 	here, err := h.Migrate(a.Service, to)
-	ev.Error, ev.Running = says(err), here
+	ev.Error, ev.Running = errorText(err), here
 	return ev
 }
 
 func (w *World) done(op rgmanager.Op, id cluster.NodeID, err error) {
-	w.step(rgmanager.Done{Op: op, Node: id, At: w.now, Error: says(err)})
+	w.step(rgmanager.Done{Op: op, Node: id, At: w.now, Error: errorText(err)})
 }
 
-func says(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -201,8 +201,8 @@ func (w *World) probed(a rgmanager.Probe) rgmanager.Probed {
 func (w *World) found(a rgmanager.Find) rgmanager.Found {
 	h, ev := w.hosts.Host(a.On), rgmanager.Found{Node: a.On, At: w.now}
 	for _, q := range a.Services {
-		ev.Services = append(ev.Services, rgmanager.Sighting{Op: q.Op, Running: h.Runs[q.Service] != nil,
-			Error: says(h.How("find", q.Service).Do(nil)), Definition: w.definition(h, q.Service)})
+		ev.Services = append(ev.Services, rgmanager.FindResult{Op: q.Op, Running: h.Runs[q.Service] != nil,
+			Error: errorText(h.How("find", q.Service).Do(nil)), Definition: w.definition(h, q.Service)})
 	}
 	return ev
 }
@@ -303,7 +303,7 @@ func (w *World) settle() {
 		switch {
 		case len(w.fences) > 0:
 			f := w.fences[0]
-			why := says(w.hosts.Host(f.On).How("fence", f.Victim.String()).Do(nil))
+			why := errorText(w.hosts.Host(f.On).How("fence", f.Victim.String()).Do(nil))
 			_, device := w.device(f)
 			failed = failed || (why != "" || device == "" && w.Auto || w.lies(f.Victim)) && w.lastTry(f)
 			if err := w.fenced(f.Victim, why); err != nil {
@@ -322,7 +322,7 @@ func (w *World) settle() {
 // node to leave the membership.
 func (w *World) verifiesFencing(id cluster.NodeID) bool {
 	n := w.m.Nodes[id]
-	return n != nil && (n.ByHand != nil || n.State == "fence claimed")
+	return n != nil && (n.ManualFence != nil || n.State == "fence claimed")
 }
 
 // surviveUnseen handles a false success against a node that is unreachable, or becomes so while the success is
@@ -330,6 +330,6 @@ func (w *World) verifiesFencing(id cluster.NodeID) bool {
 // cluster, which exempts them from the invariant checks.
 func (w *World) surviveUnseen(victim cluster.NodeID) {
 	for _, r := range w.hosts.Host(victim).Runs {
-		r.ByHand = true
+		r.Manual = true
 	}
 }

@@ -12,12 +12,12 @@ import (
 )
 
 var healthVerbs = []verb{
-	{name: "break", form: "NEED NODE [SERVICE]", run: (*World).setNeed,
+	{name: "break", syntax: "NEED NODE [SERVICE]", run: (*World).setNeed,
 		help: "break a need of one VM or of all VMs on the node: " + strings.Join(simhost.NeedNames(), ", ")},
-	{name: "repair", form: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
-	{name: "cpu", form: "MODEL NODE [SERVICE]", help: "set the node's CPU model; one VM, or all, use host-passthrough there", run: (*World).setCPU},
-	{name: "pause", form: "SERVICE CAUSE", help: "pause the VM; the cause is io, full, watchdog or dead", run: (*World).pause},
-	{name: "guest", form: "SERVICE LOAD", run: (*World).setLoad,
+	{name: "repair", syntax: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
+	{name: "cpu", syntax: "MODEL NODE [SERVICE]", help: "set the node's CPU model; one VM, or all, use host-passthrough there", run: (*World).setCPU},
+	{name: "pause", syntax: "SERVICE CAUSE", help: "pause the VM; the cause is io, full, watchdog or dead", run: (*World).pause},
+	{name: "guest", syntax: "SERVICE LOAD", run: (*World).setLoad,
 		help: "set the disk load of a running VM: " + strings.Join(simhost.Loads, ", ")},
 	{name: "backoff", silent: true, help: "simulate retries, crash loop delays and resumes, whose timers are otherwise left out",
 		run: func(w *World, _ string, _ *args) error { w.backoff = true; return nil }},
@@ -62,7 +62,7 @@ func (w *World) reportHealth(id cluster.NodeID) {
 
 func (w *World) setLoad(_ string, a *args) error {
 	name, load := a.services[0], a.words["LOAD"]
-	r, _ := w.m.Record(name)
+	r, _ := w.m.Ownership(name)
 	switch {
 	case !slices.Contains(simhost.Loads, load):
 		return fmt.Errorf("unknown load %q; expected one of %s", load, strings.Join(simhost.Loads, ", "))
@@ -76,7 +76,7 @@ func (w *World) setLoad(_ string, a *args) error {
 // reportRequests has the owners report what their storage does to the disk requests of guests that are not paused.
 func (w *World) reportRequests() {
 	for _, name := range w.m.Names() {
-		r, _ := w.m.Record(name)
+		r, _ := w.m.Ownership(name)
 		if !r.Started || !w.up.Has(r.Owner) || w.m.Services[name].Frozen {
 			continue
 		}
@@ -93,7 +93,7 @@ func (w *World) reportRequests() {
 
 func (w *World) pause(_ string, a *args) error {
 	name, fault := a.services[0], cluster.Fault(a.words["CAUSE"])
-	r, _ := w.m.Record(name)
+	r, _ := w.m.Ownership(name)
 	switch {
 	case pauseCauses[fault] == "":
 		return fmt.Errorf("unknown cause %q; expected io, full, watchdog or dead", fault)
@@ -106,7 +106,7 @@ func (w *World) pause(_ string, a *args) error {
 
 // resume resumes a paused VM, unless a failure was injected for resume.
 func (w *World) resume(a rgmanager.Resume) {
-	if r, _ := w.m.Record(a.Service); w.hosts.Host(a.On).How("resume", a.Service) == simhost.Works {
+	if r, _ := w.m.Ownership(a.Service); w.hosts.Host(a.On).How("resume", a.Service) == simhost.Works {
 		w.step(rgmanager.Impaired{Node: a.On, Service: a.Service, Op: r.Op})
 	}
 }

@@ -21,12 +21,12 @@ var questionVerbs = []verb{
 		}
 		return "Resource groups unlocked\n"
 	}},
-	{name: "eligibility", form: "SERVICE", help: "rate each node as illegal, good, better or best", answer: (*World).eligibility},
-	{name: "target", form: "SERVICE [without NODE]", help: "show the node that a relocation would choose", answer: (*World).target},
-	{name: "candidates", form: "SERVICE", help: "list the nodes eligible to start the service automatically", answer: func(w *World, a *args) string {
+	{name: "eligibility", syntax: "SERVICE", help: "rate each node as illegal, good, better or best", answer: (*World).eligibility},
+	{name: "target", syntax: "SERVICE [without NODE]", help: "show the node that a relocation would choose", answer: (*World).target},
+	{name: "candidates", syntax: "SERVICE", help: "list the nodes eligible to start the service automatically", answer: func(w *World, a *args) string {
 		return w.names(w.m.StartCandidates(a.services[0]))
 	}},
-	{name: "wants", form: "NODE", help: "list the services that the node could start automatically", answer: (*World).wants},
+	{name: "wants", syntax: "NODE", help: "list the services that the node could start automatically", answer: (*World).wants},
 }
 
 func (w *World) eligibility(a *args) string {

@@ -11,8 +11,8 @@ import (
 
 // rebootVerbs are the commands of a rolling reboot.
 var rebootVerbs = []verb{
-	{name: "reboot", form: "[NODE] [all] [if-needed] [stop-vms] [at NODE]", help: "clusvcadm --reboot", run: (*World).requestReboot},
-	{name: "cancel-reboot", form: "[at NODE]", help: "clusvcadm --cancel-reboot", run: (*World).requestReboot},
+	{name: "reboot", syntax: "[NODE] [all] [if-needed] [stop-vms] [at NODE]", help: "clusvcadm --reboot", run: (*World).requestReboot},
+	{name: "cancel-reboot", syntax: "[at NODE]", help: "clusvcadm --cancel-reboot", run: (*World).requestReboot},
 	{name: "reboot-status", help: "show the progress of the rolling reboot", answer: (*World).rebootStatus},
 }
 
@@ -53,10 +53,10 @@ func (w *World) endRebootTask(a rgmanager.RebootTask) {
 	case cluster.RebootChecking:
 		done = w.m.CheckReboot(a, cluster.RebootFacts{}, nil)
 	case cluster.RebootUpgrading:
-		done.Error = says(w.hosts.Host(a.On).How("hooks", a.On.String()).Do(nil))
+		done.Error = errorText(w.hosts.Host(a.On).How("hooks", a.On.String()).Do(nil))
 	case cluster.RebootRebooting:
 		w.rebooting = w.rebooting.With(a.On)
-		w.step(rgmanager.Leaving{Node: a.On, At: w.now, Host: true})
+		w.step(rgmanager.Leaving{Node: a.On, At: w.now, HostShutdown: true})
 		return
 	}
 	w.step(done)

@@ -11,10 +11,10 @@ import (
 
 // serviceVerbs are the commands that simulate service events.
 var serviceVerbs = []verb{
-	{name: "fail", form: "SERVICE", help: "fail the service's status check", run: (*World).fail},
-	{name: "crash", form: "SERVICE", help: "crash the service", run: (*World).fail},
-	{name: "partial", form: "SERVICE", help: "fail a non-critical resource of the service", run: (*World).partial},
-	{name: "stray", form: "SERVICE [NODE]", help: "stop the service without cmand noticing", silent: true, run: func(w *World, _ string, a *args) error {
+	{name: "fail", syntax: "SERVICE", help: "fail the service's status check", run: (*World).fail},
+	{name: "crash", syntax: "SERVICE", help: "crash the service", run: (*World).fail},
+	{name: "partial", syntax: "SERVICE", help: "fail a non-critical resource of the service", run: (*World).partial},
+	{name: "stray", syntax: "SERVICE [NODE]", help: "stop the service without cmand noticing", silent: true, run: func(w *World, _ string, a *args) error {
 		ids := a.nodes
 		if len(ids) == 0 {
 			ids = w.hosts.On(a.services[0])
@@ -24,25 +24,25 @@ var serviceVerbs = []verb{
 		}
 		return nil
 	}},
-	{name: "running", form: "SERVICE NODE", help: "start the service without cmand noticing", silent: true, run: func(w *World, _ string, a *args) error {
-		w.hosts.Host(a.nodes[0]).Begin(a.services[0], simhost.Run{ByHand: true})
+	{name: "running", syntax: "SERVICE NODE", help: "start the service without cmand noticing", silent: true, run: func(w *World, _ string, a *args) error {
+		w.hosts.Host(a.nodes[0]).Begin(a.services[0], simhost.Run{Manual: true})
 		return nil
 	}},
-	{name: "sight", form: "SERVICE NODE", help: "check whether the service is running on the node", run: (*World).sight},
-	{name: "defined", form: "SERVICE NODE", help: "define the VM only on the nodes named with this command", silent: true, run: func(w *World, _ string, a *args) error {
+	{name: "sight", syntax: "SERVICE NODE", help: "check whether the service is running on the node", run: (*World).sight},
+	{name: "defined", syntax: "SERVICE NODE", help: "define the VM only on the nodes named with this command", silent: true, run: func(w *World, _ string, a *args) error {
 		w.defined, w.hosts.Host(a.nodes[0]).Defined[a.services[0]] = true, true
 		return nil
 	}},
-	{name: "service", form: "SERVICE STATE [on NODE] [last NODE] [frozen] [restarts NUMBER] [changed SECONDS]",
+	{name: "service", syntax: "SERVICE STATE [on NODE] [last NODE] [frozen] [restarts NUMBER] [changed SECONDS]",
 		help: "set the service's initial state", silent: true, run: (*World).assumeService},
 }
 
 // operationVerbs are the commands that set the outcome of later operations.
 var operationVerbs = []verb{
-	{name: "fails", form: "OPERATION SUBJECT [NODE]", help: "make the operation fail on one node or all nodes", silent: true, run: (*World).setOutcome},
-	{name: "lies", form: "OPERATION SUBJECT", help: "make a fence agent report success without fencing", silent: true, run: (*World).setOutcome},
-	{name: "works", form: "OPERATION SUBJECT [NODE]", help: "remove an injected failure", silent: true, run: (*World).setOutcome},
-	{name: "hold", form: "OPERATION", help: "make operations of this type hang", silent: true, run: func(w *World, _ string, a *args) error {
+	{name: "fails", syntax: "OPERATION SUBJECT [NODE]", help: "make the operation fail on one node or all nodes", silent: true, run: (*World).setOutcome},
+	{name: "lies", syntax: "OPERATION SUBJECT", help: "make a fence agent report success without fencing", silent: true, run: (*World).setOutcome},
+	{name: "works", syntax: "OPERATION SUBJECT [NODE]", help: "remove an injected failure", silent: true, run: (*World).setOutcome},
+	{name: "hold", syntax: "OPERATION", help: "make operations of this type hang", silent: true, run: func(w *World, _ string, a *args) error {
 		w.stuck[a.words["OPERATION"]] = true
 		return nil
 	}},
@@ -61,23 +61,23 @@ var operationVerbs = []verb{
 
 // requestVerbs are the commands that simulate an administrator's requests.
 var requestVerbs = []verb{
-	{name: "enable", form: "SERVICE [NODE] [on NODE] [-m NODE] [at NODE] [by domain]", help: "clusvcadm -e; by domain corresponds to -F", run: (*World).request},
-	{name: "disable", form: "SERVICE [at NODE]", help: "clusvcadm -d", run: (*World).request},
-	{name: "stop", form: "SERVICE [at NODE]", help: "clusvcadm -s", run: (*World).request},
-	{name: "restart", form: "SERVICE [at NODE]", help: "clusvcadm -R", run: (*World).request},
-	{name: "relocate", form: "SERVICE [NODE] [on NODE] [to NODE] [-m NODE] [at NODE] [handled by NODE]", help: "clusvcadm -r", run: (*World).request},
-	{name: "migrate", form: "SERVICE [NODE] [on NODE] [to NODE] [-m NODE] [at NODE] [handled by NODE]", help: "clusvcadm -M", run: (*World).request},
-	{name: "freeze", form: "SERVICE [at NODE]", help: "clusvcadm -Z", run: (*World).request},
-	{name: "unfreeze", form: "SERVICE [at NODE]", help: "clusvcadm -U", run: (*World).request},
-	{name: "convalesce", form: "SERVICE [at NODE]", help: "clusvcadm -c", run: (*World).request},
-	{name: "lock", form: "[at NODE]", help: "clusvcadm -l", run: (*World).request},
-	{name: "unlock", form: "[at NODE]", help: "clusvcadm -u", run: (*World).request},
-	{name: "maintenance-on", form: "[at NODE]", help: "clusvcadm --maintenance on", run: (*World).request},
-	{name: "maintenance-off", form: "[at NODE]", help: "clusvcadm --maintenance off", run: (*World).request},
-	{name: "drain", form: "NODE [at NODE]", help: "clusvcadm --drain", run: (*World).request},
-	{name: "undrain", form: "NODE [at NODE]", help: "clusvcadm --undrain", run: (*World).request},
-	{name: "rebalance", form: "[at NODE]", help: "clusvcadm --rebalance", run: (*World).request},
-	{name: "update", form: "[FILE]", text: "cluster.conf", help: "ccs_tool update, with a file or an inline configuration", run: (*World).update},
+	{name: "enable", syntax: "SERVICE [NODE] [on NODE] [-m NODE] [at NODE] [by domain]", help: "clusvcadm -e; by domain corresponds to -F", run: (*World).request},
+	{name: "disable", syntax: "SERVICE [at NODE]", help: "clusvcadm -d", run: (*World).request},
+	{name: "stop", syntax: "SERVICE [at NODE]", help: "clusvcadm -s", run: (*World).request},
+	{name: "restart", syntax: "SERVICE [at NODE]", help: "clusvcadm -R", run: (*World).request},
+	{name: "relocate", syntax: "SERVICE [NODE] [on NODE] [to NODE] [-m NODE] [at NODE] [handled by NODE]", help: "clusvcadm -r", run: (*World).request},
+	{name: "migrate", syntax: "SERVICE [NODE] [on NODE] [to NODE] [-m NODE] [at NODE] [handled by NODE]", help: "clusvcadm -M", run: (*World).request},
+	{name: "freeze", syntax: "SERVICE [at NODE]", help: "clusvcadm -Z", run: (*World).request},
+	{name: "unfreeze", syntax: "SERVICE [at NODE]", help: "clusvcadm -U", run: (*World).request},
+	{name: "convalesce", syntax: "SERVICE [at NODE]", help: "clusvcadm -c", run: (*World).request},
+	{name: "lock", syntax: "[at NODE]", help: "clusvcadm -l", run: (*World).request},
+	{name: "unlock", syntax: "[at NODE]", help: "clusvcadm -u", run: (*World).request},
+	{name: "maintenance-on", syntax: "[at NODE]", help: "clusvcadm --maintenance on", run: (*World).request},
+	{name: "maintenance-off", syntax: "[at NODE]", help: "clusvcadm --maintenance off", run: (*World).request},
+	{name: "drain", syntax: "NODE [at NODE]", help: "clusvcadm --drain", run: (*World).request},
+	{name: "undrain", syntax: "NODE [at NODE]", help: "clusvcadm --undrain", run: (*World).request},
+	{name: "rebalance", syntax: "[at NODE]", help: "clusvcadm --rebalance", run: (*World).request},
+	{name: "update", syntax: "[FILE]", text: "cluster.conf", help: "ccs_tool update, with a file or an inline configuration", run: (*World).update},
 }
 
 func (w *World) request(v string, a *args) error {
@@ -97,7 +97,7 @@ func (w *World) request(v string, a *args) error {
 	w.requests++
 	w.now += 10
 	r.ID, r.At = fmt.Sprint(w.requests), w.now
-	if s, ok := w.m.Record(r.Service); ok && handler != 0 && handler != s.Owner && w.up.Has(s.Owner) {
+	if s, ok := w.m.Ownership(r.Service); ok && handler != 0 && handler != s.Owner && w.up.Has(s.Owner) {
 		return w.handBack(r)
 	}
 	w.step(r)
@@ -119,7 +119,7 @@ func (w *World) handBack(r rgmanager.Request) error {
 			return nil
 		}
 	}
-	s, _ := w.m.Record(r.Service)
+	s, _ := w.m.Ownership(r.Service)
 	w.actions = append(w.actions, rgmanager.Reply{On: r.From, ID: r.ID, Result: cluster.Forward, Owner: s.Owner})
 	return nil
 }
@@ -150,7 +150,7 @@ func (w *World) fail(v string, a *args) error {
 	if v == "fail" {
 		why = "failed"
 	}
-	r, ok := w.m.Record(name)
+	r, ok := w.m.Ownership(name)
 	if !ok || r.Owner == 0 {
 		return fmt.Errorf("%s is not running", name)
 	}
@@ -166,7 +166,7 @@ func (w *World) fail(v string, a *args) error {
 // partial makes a service's owner report the failure of a non-critical resource.
 func (w *World) partial(_ string, a *args) error {
 	name := a.services[0]
-	r, ok := w.m.Record(name)
+	r, ok := w.m.Ownership(name)
 	if !ok || r.Owner == 0 {
 		return fmt.Errorf("%s is not running", name)
 	}
@@ -182,7 +182,7 @@ func (w *World) sight(_ string, a *args) error {
 	if w.m.Expects(id, name, runs) {
 		return nil
 	}
-	w.step(rgmanager.Sighted{Node: id, At: w.now, Service: name, Running: runs})
+	w.step(rgmanager.UnexpectedState{Node: id, At: w.now, Service: name, Running: runs})
 	return nil
 }
 
@@ -222,6 +222,6 @@ func (w *World) setOutcome(v string, a *args) error {
 	case "lies":
 		how = simhost.Lies
 	}
-	w.hosts.Tell(op, subject, max(0, append(a.nodes, 0)[0]), how)
+	w.hosts.Inject(op, subject, max(0, append(a.nodes, 0)[0]), how)
 	return nil
 }

@@ -16,15 +16,15 @@ const dashes = "----"
 type Script struct {
 	World *World
 
-	line    int
-	begun   *Command // the command whose inline text is being read
-	at      int      // line number of the latest command
-	text    []string
-	reading part
-	want    []string // expected output of the latest command
-	printed string   // actual output of the latest command
-	isHelp  bool     // the output is help text, which is not compared
-	untold  bool     // the last separator ended inline text, so the expected output is optional
+	line           int
+	begun          *Command // the command whose inline text is being read
+	at             int      // line number of the latest command
+	text           []string
+	reading        part
+	want           []string // expected output of the latest command
+	printed        string   // actual output of the latest command
+	isHelp         bool     // the output is help text, which is not compared
+	outputOptional bool     // the last separator ended inline text, so the expected output is optional
 }
 
 // part identifies the section of a script that the next line belongs to.
@@ -51,14 +51,14 @@ func (s *Script) Feed(line string) (played *Command, out string, err error) {
 			return nil, "", nil
 		}
 		c := s.begun
-		s.reading, s.begun, s.untold = firstWant, nil, true
+		s.reading, s.begun, s.outputOptional = firstWant, nil, true
 		return s.play(*c)
 	case firstWant, want:
 		switch {
 		case s.reading == firstWant && line == dashes:
 			s.reading = wideWant
 			return nil, "", nil
-		case line == "" && s.reading == firstWant && s.untold:
+		case line == "" && s.reading == firstWant && s.outputOptional:
 			s.reading = commands
 			return nil, "", nil
 		case line == "":
@@ -81,7 +81,7 @@ func (s *Script) Feed(line string) (played *Command, out string, err error) {
 		return nil, "", nil
 	}
 	if line == dashes && s.at > 0 {
-		s.reading, s.want, s.untold = firstWant, nil, false
+		s.reading, s.want, s.outputOptional = firstWant, nil, false
 		return nil, "", nil
 	}
 	c, err := Parse(line)
@@ -129,7 +129,7 @@ func (s *Script) End() error {
 	case commands:
 		return nil
 	case firstWant:
-		if s.untold {
+		if s.outputOptional {
 			s.reading = commands
 			return nil
 		}

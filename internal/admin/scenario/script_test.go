@@ -198,7 +198,7 @@ func command(choose func(n int) int) Command {
 			"NEED": simhost.NeedNames(), "LOAD": simhost.Loads, "MODEL": {"xeon", "epyc"}, "CAUSE": {"io", "full", "watchdog"}}[kind]
 		return list[choose(len(list))]
 	}
-	for _, field := range formField.FindAllString(v.form, -1) {
+	for _, field := range syntaxField.FindAllString(v.syntax, -1) {
 		words := strings.Fields(strings.Trim(field, "[]"))
 		if field[0] == '[' && choose(3) > 0 {
 			continue

@@ -43,10 +43,10 @@ type World struct {
 	deviceDown bool
 	confirmed  map[cluster.NodeID]rgmanager.IntentStored
 	confirming bool
-	diskStamp  cluster.Stamp
+	epochStamp cluster.EpochStamp
 	epochs     map[cluster.NodeID]epoch.Epochs // the epochs that each node has stored
 
-	hosts        *simhost.World  // the simulated hosts; Run.ByHand marks a manual start not yet detected
+	hosts        *simhost.World  // the simulated hosts; Run.Manual marks a manual start not yet detected
 	defined      bool            // true if the scenario says where VMs are defined; else all nodes define them
 	known        map[string]bool // the services of all configurations so far
 	stuck        map[string]bool // types of operation that hang, such as "start"
@@ -134,7 +134,7 @@ func (w *World) step(ev rgmanager.Event) {
 	}
 	if w.verifies() {
 		for id := range w.m.Nodes {
-			if _, err := w.m.Lifecycle(id); err != nil && w.broken == nil {
+			if _, err := w.m.CheckInvariants(id); err != nil && w.broken == nil {
 				w.broken = fmt.Errorf("after %s: %v", ev, err)
 			}
 		}
@@ -212,14 +212,14 @@ func (w *World) compare(ev rgmanager.Event, twin *rgmanager.Manager, actions []r
 func (w *World) check() {
 	for _, n := range w.m.Conf().Nodes {
 		for name, r := range w.hosts.Host(n.ID).Runs {
-			if _, known := w.m.Record(name); !known || !w.m.Formed() {
+			if _, known := w.m.Ownership(name); !known || !w.m.Formed() {
 				continue
 			}
 			if may := w.m.MayRunOn(name); may.Has(n.ID) {
 				// The target of a migration is suspected without having reported anything.
 				pending := w.m.Services[name].PendingMigration
-				r.ByHand = r.ByHand && pending != nil && pending.To == n.ID
-			} else if !r.ByHand && w.broken == nil {
+				r.Manual = r.Manual && pending != nil && pending.To == n.ID
+			} else if !r.Manual && w.broken == nil {
 				w.broken = fmt.Errorf("%s runs on %s, but the resource manager does not know that; it expects nodes %v", name, n.Name, may)
 			}
 		}
@@ -241,11 +241,11 @@ func (w *World) repeatView() {
 	ev := rgmanager.View{Ring: cluster.RingID{Node: 1, Seq: w.ring}, Online: w.reached, Quorate: w.quorate,
 		Left: w.left, CorosyncStays: true}
 	if w.unclean {
-		ev.Recalled = map[cluster.NodeID]rgmanager.Recollection{w.up[0]: {Crashed: true}}
+		ev.LastKnown = map[cluster.NodeID]rgmanager.LastKnown{w.up[0]: {Crashed: true}}
 	}
 	w.left, w.unclean = nil, false
 	for _, id := range w.up {
-		member := rgmanager.Member{Node: id, Host: fmt.Sprint(w.hosts.Host(id).Boots)}
+		member := rgmanager.Member{Node: id, BootID: fmt.Sprint(w.hosts.Host(id).Boots)}
 		if !w.started.Has(id) {
 			member.Incarnation = w.m.Incarnation(id)
 		}
@@ -254,7 +254,7 @@ func (w *World) repeatView() {
 	w.started = nil
 	w.step(ev)
 	if !w.m.Quorate && w.m.AwaitsDiskEpoch() && !w.deviceDown && w.broken == nil {
-		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.diskStamp.Epoch, Missed: w.diskStamp.Missed})
+		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.epochStamp.Epoch, Missed: w.epochStamp.Missed})
 		w.repeatView()
 	}
 	// The manager's state exists only in the members' memory, so it is lost when the last member leaves.

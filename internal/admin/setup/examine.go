@@ -25,10 +25,10 @@ type Question struct {
 
 // Answer is what a host has found.
 type Answer struct {
-	Problems  []string
-	Addresses map[string]netip.Addr // that corosync would use, by node name
-	Watchdog  bool                  // the host has a watchdog device
-	Unheard   []string              // the nodes in Exchange.Expect whose packets did not arrive
+	Problems    []string
+	Addresses   map[string]netip.Addr // that corosync would use, by node name
+	Watchdog    bool                  // the host has a watchdog device
+	Unreachable []string              `json:"Unheard"` // the nodes in Exchange.Expect whose packets did not arrive
 }
 
 const (

@@ -40,8 +40,8 @@ func (e Exchange) run(ctx context.Context) Answer {
 		return Answer{Problems: []string{fmt.Sprintf("cannot use the address of %s: %v; check /etc/hosts, and that corosync.service is stopped", e.Self, err)}}
 	}
 	defer conn.Close()
-	unheard, unconfirmed, packet := slices.Clone(e.Expect), maps.Clone(e.SendTo), make([]byte, 512)
-	waiting := func() bool { return len(unheard)+len(unconfirmed) > 0 && ctx.Err() == nil }
+	unreachable, unconfirmed, packet := slices.Clone(e.Expect), maps.Clone(e.SendTo), make([]byte, 512)
+	waiting := func() bool { return len(unreachable)+len(unconfirmed) > 0 && ctx.Err() == nil }
 	// Errors of the socket are ignored, because the receiver reports a packet that does not arrive.
 	for waiting() {
 		for _, to := range unconfirmed {
@@ -56,10 +56,10 @@ func (e Exchange) run(ctx context.Context) Answer {
 			case kind == receipt:
 				delete(unconfirmed, sender)
 			case kind == probe && slices.Contains(e.Expect, sender):
-				unheard = slices.DeleteFunc(unheard, func(name string) bool { return name == sender })
+				unreachable = slices.DeleteFunc(unreachable, func(name string) bool { return name == sender })
 				_, _ = conn.WriteToUDPAddrPort([]byte(receipt+e.Self), from)
 			}
 		}
 	}
-	return Answer{Unheard: unheard}
+	return Answer{Unreachable: unreachable}
 }

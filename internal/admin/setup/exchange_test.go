@@ -36,14 +36,14 @@ func TestExchange(t *testing.T) {
 		{"b", b, targets{"a": a}, []string{"a", "member"}},
 		{"member", netip.AddrPortFrom(a.Addr(), 0), targets{"a": a, "b": b}, nil},
 	}, 3, func(e Exchange) Answer { return e.run(t.Context()) }) {
-		if len(got.Problems)+len(got.Unheard) > 0 {
+		if len(got.Problems)+len(got.Unreachable) > 0 {
 			t.Errorf("host %d answers %+v", i, got)
 		}
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	if got := (Exchange{Self: "a", Own: a, Expect: []string{"b"}}).run(ctx); !slices.Equal(got.Unheard, []string{"b"}) {
+	if got := (Exchange{Self: "a", Own: a, Expect: []string{"b"}}).run(ctx); !slices.Equal(got.Unreachable, []string{"b"}) {
 		t.Errorf("without a sender, the answer is %+v", got)
 	}
 }

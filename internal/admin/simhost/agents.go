@@ -22,7 +22,7 @@ func (a Agents) Running() []string {
 	defer a.w.Unlock()
 	var names []string
 	for _, name := range a.Names() {
-		if !strings.HasPrefix(name, machine) {
+		if !strings.HasPrefix(name, vmPrefix) {
 			names = append(names, name)
 		}
 	}

@@ -30,8 +30,8 @@ type World struct {
 
 	tpmWrites int
 
-	hosts map[cluster.NodeID]*Host
-	told  map[operation]Outcome
+	hosts    map[cluster.NodeID]*Host
+	injected map[operation]Outcome
 }
 
 // Host is one simulated host. It identifies services by their full names, such as vm:web and service:db.
@@ -56,7 +56,7 @@ type Host struct {
 // Run is one running instance of a service: a QEMU process, or the resources that agents have started.
 type Run struct {
 	Since       int64 // time at which it began to run on this host
-	ByHand      bool  // started manually, without the cluster's knowledge
+	Manual      bool  // started manually, without the cluster's knowledge
 	Health      cluster.Health
 	Idle        bool // the guest makes no disk requests
 	Hidden      bool // its outstanding requests show only in a drain
@@ -68,7 +68,7 @@ func NewWorld() *World {
 	return &World{
 		Begins: func(*Host, string, *Run) {}, Ends: func(*Host, string) {},
 		Reaches: func(*Host, *Host) bool { return true }, Now: func() int64 { return 0 },
-		Starts: map[string]int{}, hosts: map[cluster.NodeID]*Host{}, told: map[operation]Outcome{},
+		Starts: map[string]int{}, hosts: map[cluster.NodeID]*Host{}, injected: map[operation]Outcome{},
 	}
 }
 
@@ -127,7 +127,7 @@ func (h *Host) Begin(name string, r Run) {
 func (h *Host) End(name, reason string) cluster.VM {
 	h.w.Ends(h, name)
 	delete(h.Runs, name)
-	m := h.Machine(name)
+	m := h.VMState(name)
 	m.Reason = reason
 	return m
 }

@@ -18,17 +18,17 @@ type Hypervisor struct{ *Host }
 // ErrMuted is the error of a request to an unresponsive libvirtd.
 var ErrMuted = errors.New("libvirtd is not responding")
 
-const machine = "vm:"
+const vmPrefix = "vm:"
 
 // Muted reports whether the host's libvirtd is unresponsive.
 func (h *Host) Muted() bool { return h.MutedUntil > h.w.Now() }
 
 // silent reports whether name is a VM and libvirtd is unresponsive. Other services do not need libvirt.
-func (h *Host) silent(name string) bool { return h.Muted() && strings.HasPrefix(name, machine) }
+func (h *Host) silent(name string) bool { return h.Muted() && strings.HasPrefix(name, vmPrefix) }
 
-// Machine returns the state of a VM as virsh would show it. name is the full service name.
-func (h *Host) Machine(name string) cluster.VM {
-	m := cluster.VM{Name: strings.TrimPrefix(name, machine), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
+// VMState returns the state of a VM as virsh would show it. name is the full service name.
+func (h *Host) VMState(name string) cluster.VM {
+	m := cluster.VM{Name: strings.TrimPrefix(name, vmPrefix), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
 	m.Defined = h.Defined[name]
 	switch {
 	case h.Runs[name] != nil && h.Runs[name].Health.Fault == cluster.FaultSuspended:
@@ -51,7 +51,7 @@ func (h *Host) DefinitionOf(name string) string {
 
 // definition returns the XML of a VM, which is the same on all hosts.
 func definition(name string) string {
-	return "<domain>" + strings.TrimPrefix(name, machine) + "</domain>"
+	return "<domain>" + strings.TrimPrefix(name, vmPrefix) + "</domain>"
 }
 
 // List returns the VMs that are defined or running on this host.
@@ -63,11 +63,11 @@ func (h Hypervisor) List(context.Context) ([]cluster.VM, error) {
 	}
 	var list []cluster.VM
 	for name := range h.Defined {
-		list = append(list, h.Machine(name))
+		list = append(list, h.VMState(name))
 	}
 	for name, n := range h.Incoming {
 		if n > 0 && !h.Defined[name] {
-			list = append(list, h.Machine(name))
+			list = append(list, h.VMState(name))
 		}
 	}
 	slices.SortFunc(list, func(a, b cluster.VM) int { return strings.Compare(a.Name, b.Name) })
@@ -81,7 +81,7 @@ func (h Hypervisor) VM(_ context.Context, name string) (cluster.VM, bool, error)
 	if h.Muted() {
 		return cluster.VM{}, false, ErrMuted
 	}
-	m := h.Machine(machine + name)
+	m := h.VMState(vmPrefix + name)
 	return m, m.Defined || m.Running, nil
 }
 
@@ -94,14 +94,14 @@ func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (clust
 func (h Hypervisor) DiskFault(_ context.Context, name string, q cluster.DiskQuery) (_ cluster.Fault, detail string) {
 	h.w.Lock()
 	defer h.w.Unlock()
-	return h.RequestFault(machine+name, q)
+	return h.RequestFault(vmPrefix+name, q)
 }
 
 // DisksActive reports whether a guest completes disk requests.
 func (h Hypervisor) DisksActive(name string) bool {
 	h.w.Lock()
 	defer h.w.Unlock()
-	return h.CompletesRequests(machine + name)
+	return h.CompletesRequests(vmPrefix + name)
 }
 
 // CompletesRequests is Hypervisor.DisksActive for a full service name.
@@ -132,7 +132,7 @@ func (h *Host) RequestFault(service string, q cluster.DiskQuery) (_ cluster.Faul
 func (h Hypervisor) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	h.w.pass()
 	found, _ := h.Locate(ctx, svc, image(svc.FullName())) // Locate never fails
-	if err := record.Places.Check(image(svc.FullName()), found); err != nil {
+	if err := record.Storage.Check(image(svc.FullName()), found); err != nil {
 		return fmt.Errorf("%w: %w", err, cluster.ErrUnstarted)
 	}
 	return h.Host.Start(svc.FullName(), record.Definition)
@@ -145,7 +145,9 @@ func (h Hypervisor) Stop(_ context.Context, svc conf.Service) error {
 }
 
 // Destroy stops a VM immediately.
-func (h Hypervisor) Destroy(_ context.Context, name string) error { return h.Host.Stop(machine + name) }
+func (h Hypervisor) Destroy(_ context.Context, name string) error {
+	return h.Host.Stop(vmPrefix + name)
+}
 
 // Resume resumes a VM that was paused by an I/O error or by full storage.
 func (h Hypervisor) Resume(_ context.Context, name string) error {
@@ -154,7 +156,7 @@ func (h Hypervisor) Resume(_ context.Context, name string) error {
 	if h.Muted() {
 		return ErrMuted
 	}
-	if r := h.Runs[machine+name]; r != nil && (r.Health.Fault == cluster.FaultIO || r.Health.Fault == cluster.FaultFull) {
+	if r := h.Runs[vmPrefix+name]; r != nil && (r.Health.Fault == cluster.FaultIO || r.Health.Fault == cluster.FaultFull) {
 		r.Health = cluster.Health{OK: true}
 	}
 	return nil
@@ -220,15 +222,15 @@ func (h Hypervisor) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 // Crash makes a VM crash on every host that runs it.
 func (w *World) Crash(name string) {
 	w.Lock()
-	var tell []func()
+	var notify []func()
 	for _, id := range w.On(name) {
 		h := w.hosts[id]
 		if m, watch := h.End(name, "crashed"), h.watch; watch != nil {
-			tell = append(tell, func() { watch(cluster.VMEvent{VM: m}) })
+			notify = append(notify, func() { watch(cluster.VMEvent{VM: m}) })
 		}
 	}
 	w.Unlock()
-	for _, f := range tell {
+	for _, f := range notify {
 		f()
 	}
 }
@@ -236,7 +238,7 @@ func (w *World) Crash(name string) {
 func (h *Host) check(name string, deep bool) (cluster.Health, error) {
 	h.w.Lock()
 	defer h.w.Unlock()
-	r, m := h.Runs[name], h.Machine(name)
+	r, m := h.Runs[name], h.VMState(name)
 	switch {
 	case h.silent(name):
 		return cluster.Health{}, ErrMuted

@@ -31,7 +31,7 @@ func NeedNames() []string { return slices.Sorted(maps.Keys(needs)) }
 func (h *Host) SetNeed(need string, broken bool, services ...string) {
 	for _, name := range services {
 		h.broken[need] = slices.DeleteFunc(h.broken[need], func(o string) bool { return o == name })
-		if broken && strings.HasPrefix(name, machine) {
+		if broken && strings.HasPrefix(name, vmPrefix) {
 			h.broken[need] = append(h.broken[need], name)
 		}
 	}

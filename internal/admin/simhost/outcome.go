@@ -20,8 +20,8 @@ const (
 	Stalls  Outcome = "stalls"  // a migration hangs halfway until it is aborted
 )
 
-// ErrTold is the error of an operation with an injected failure.
-var ErrTold = errors.New("injected failure")
+// ErrInjected is the error of an operation with an injected failure.
+var ErrInjected = errors.New("injected failure")
 
 // Do calls `work` if the outcome makes the operation take effect, and returns the error that the operation
 // reports. `work` may be nil.
@@ -32,7 +32,7 @@ func (o Outcome) Do(work func()) error {
 	if o == Works || o == Lies {
 		return nil
 	}
-	return ErrTold
+	return ErrInjected
 }
 
 // operation identifies an operation by its verb, its subject and its host. Host 0 means any host.
@@ -41,23 +41,23 @@ type operation struct {
 	on         cluster.NodeID
 }
 
-// Tell sets the outcome of later operations on the host with the given ID. `verb` is the operation, such as
+// Inject sets the outcome of later operations on the host with the given ID. `verb` is the operation, such as
 // start or migrate, and `name` is its subject, such as vm:web. With ID 0, the outcome applies to all hosts
 // that have no injected failure of their own.
-func (w *World) Tell(verb, name string, on cluster.NodeID, how Outcome) {
+func (w *World) Inject(verb, name string, on cluster.NodeID, how Outcome) {
 	w.Lock()
 	defer w.Unlock()
-	w.told[operation{verb, name, on}] = how
+	w.injected[operation{verb, name, on}] = how
 }
 
 // Forgive removes all injected failures.
 func (w *World) Forgive() {
 	w.Lock()
 	defer w.Unlock()
-	clear(w.told)
+	clear(w.injected)
 }
 
 // How returns the current outcome of an operation on this host.
 func (h *Host) How(verb, name string) Outcome {
-	return cmp.Or(h.w.told[operation{verb, name, h.ID}], h.w.told[operation{verb, name, 0}])
+	return cmp.Or(h.w.injected[operation{verb, name, h.ID}], h.w.injected[operation{verb, name, 0}])
 }

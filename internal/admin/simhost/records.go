@@ -30,7 +30,7 @@ func RecordedTPM(r vmrecord.Record) int {
 func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, err error) {
 	name := svc.FullName()
 	err = h.onState("record", name, func() {
-		m := h.Machine(name)
+		m := h.VMState(name)
 		local = vmrecord.Local{Record: base, Exists: m.Running || h.Defined[name], Running: m.Running, InTransition: m.Reason == "migrating"}
 		if local.Exists {
 			local.Record = vmrecord.Record{UUID: name, Definition: definition(name), Disks: base.Disks}
@@ -50,13 +50,13 @@ func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord
 func image(service string) string { return "/images/" + service }
 
 // Locate implements vmrecord.Host. A disk is on a share, unless the host has not mounted that.
-func (h Hypervisor) Locate(_ context.Context, svc conf.Service, _ string) (vmrecord.Place, error) {
+func (h Hypervisor) Locate(_ context.Context, svc conf.Service, _ string) (vmrecord.ImageStorage, error) {
 	h.w.Lock()
 	defer h.w.Unlock()
 	if h.OldCopy(svc.FullName()) != nil {
-		return vmrecord.Place{Kind: vmrecord.LocalStorage}, nil
+		return vmrecord.ImageStorage{Kind: vmrecord.LocalStorage}, nil
 	}
-	return vmrecord.Place{Kind: vmrecord.SharedStorage, Mount: "/images"}, nil
+	return vmrecord.ImageStorage{Kind: vmrecord.SharedStorage, Mount: "/images"}, nil
 }
 
 // InstallState implements vmrecord.Host.
@@ -112,7 +112,7 @@ func (f RecordFiles) Read(service, name string) ([]byte, error) {
 
 func (f RecordFiles) Write(service, name string, data []byte) error {
 	if f.Full() {
-		return ErrTold
+		return ErrInjected
 	}
 	if f.Data[service] == nil {
 		f.Data[service] = map[string][]byte{}

@@ -51,7 +51,7 @@ func FuzzServer(f *testing.F) {
 	f.Add([]byte("GET /v1/status HTTP/1.0\r\n\r\n"))
 	f.Add([]byte("\x16\x03\x01"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		path := serve(t, &server.Server{Rights: allow, Backend: &fake{
+		path := serve(t, &server.Server{Permissions: allow, Backend: &fake{
 			status: func(context.Context) (cluster.Status, error) { return cluster.Status{Quorate: true}, nil },
 			act: func(_ context.Context, a wire.Action) (wire.Answer, error) {
 				return wire.Answer{}, errors.New("no " + string(a.Verb))

@@ -34,7 +34,7 @@ var entries = []wire.ConfigEntry{
 
 func TestConfigArrivesUnchanged(t *testing.T) {
 	l := library{texts: map[int]string{0: "<!-- \xe9\x00 -->", 7: "<cluster/>"}}
-	client := wire.New(serve(t, &server.Server{Backend: l, Rights: allow}))
+	client := wire.New(serve(t, &server.Server{Backend: l, Permissions: allow}))
 	for version, text := range l.texts {
 		got, err := client.Config(t.Context(), version)
 		if err != nil || got.Version != version || string(got.Text) != text {
@@ -51,7 +51,7 @@ func TestConfigArrivesUnchanged(t *testing.T) {
 
 // The text holds passwords, the history none.
 func TestAnyoneMaySeeTheHistoryOnly(t *testing.T) {
-	client := wire.New(serve(t, &server.Server{Backend: library{texts: map[int]string{0: "secret"}}, Rights: deny}))
+	client := wire.New(serve(t, &server.Server{Backend: library{texts: map[int]string{0: "secret"}}, Permissions: deny}))
 	if got, err := client.Config(t.Context(), 0); !errors.Is(err, &wire.Refusal{Code: wire.Denied}) || len(got.Text) > 0 {
 		t.Errorf("Config = %+v, %v; want it denied", got, err)
 	}

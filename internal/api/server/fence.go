@@ -23,11 +23,11 @@ func serveFence(b wire.Backend, r *http.Request, q wire.FenceRequest) (any, erro
 	return b.Fence(r.Context(), q)
 }
 
-// serveRehearse queries the status of all fence devices.
+// serveFenceDeviceCheck queries the status of all fence devices.
 //
 //	> POST /v1/fence/rehearse
 //	> {"all":true}
 //	< 200 {"runs":[{"node":"node2","from":"node1","method":0,"device":0,"name":"bmc2","result":"status on",...}]}
-func serveRehearse(b wire.Backend, r *http.Request, q wire.Rehearsal) (any, error) {
-	return b.Rehearse(r.Context(), q)
+func serveFenceDeviceCheck(b wire.Backend, r *http.Request, q wire.FenceDeviceCheck) (any, error) {
+	return b.CheckFenceDevices(r.Context(), q)
 }

@@ -79,8 +79,8 @@ type userConns struct {
 // refusalCount counts a user's refusals that have not been logged yet. `said` is the time of the last log
 // message.
 type refusalCount struct {
-	n    int
-	said time.Time
+	n      int
+	logged time.Time
 }
 
 // limitedConn is a connection that the limiter counts.
@@ -214,9 +214,9 @@ func (d *connLimiter) refuse(c net.Conn, cred *caller) {
 		his = u.open
 	}
 	d.mu.Unlock()
-	words := fmt.Sprintf("too many connections in total (%d)", all)
+	message := fmt.Sprintf("too many connections in total (%d)", all)
 	if his >= d.limits.user {
-		words = fmt.Sprintf("too many connections from user %s (%d)", userName(id), his)
+		message = fmt.Sprintf("too many connections from user %s (%d)", userName(id), his)
 	}
 	ask := make([]byte, 0, 8<<10)
 	// Read the request first, because a client reads the response only after sending it.
@@ -227,7 +227,7 @@ func (d *connLimiter) refuse(c net.Conn, cred *caller) {
 		}
 		ask = ask[:len(ask)+n]
 	}
-	text, _ := json.Marshal(&wire.Refusal{Code: wire.TooMany, Message: words}) // encoding two strings cannot fail
+	text, _ := json.Marshal(&wire.Refusal{Code: wire.TooMany, Message: message}) // encoding two strings cannot fail
 	fmt.Fprintf(c, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
 		http.StatusServiceUnavailable, http.StatusText(http.StatusServiceUnavailable), len(text), text)
 }
@@ -262,22 +262,22 @@ func (d *connLimiter) due(now time.Time) map[uint32]int {
 	due := map[uint32]int{}
 	for id, r := range d.refused {
 		switch {
-		case now.Sub(r.said) < logInterval:
+		case now.Sub(r.logged) < logInterval:
 		case r.n == 0:
 			delete(d.refused, id)
 		default:
-			due[id], r.n, r.said = r.n, 0, now
+			due[id], r.n, r.logged = r.n, 0, now
 		}
 	}
 	return due
 }
 
 // acquire waits until the user has a free request slot. The caller must call the returned function after
-// serving the request. Requests from root, and requests that need more than read-only permission (wire.Look),
+// serving the request. Requests from root, and requests that need more than read-only permission (wire.Inspect),
 // do not wait. An event stream over the user's limit is refused at once.
 func (d *connLimiter) acquire(ctx context.Context, q route) (leave func(), err error) {
 	cred, ok := ctx.Value(peerKey{}).(*caller)
-	if !ok || cred.Uid == 0 || q.right > wire.Look {
+	if !ok || cred.Uid == 0 || q.permission > wire.Inspect {
 		return func() {}, nil
 	}
 	d.mu.Lock()

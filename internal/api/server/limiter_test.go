@@ -129,19 +129,19 @@ func nobodyDoes(t *testing.T, what, path string) (line func() string, leave func
 	}, leave
 }
 
-// said is a log that is looked at.
-type said struct {
+// testLog is a log that is looked at.
+type testLog struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (s *said) Write(p []byte) (int, error) {
+func (s *testLog) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(p)
 }
 
-func (s *said) awaits(t *testing.T, want string) {
+func (s *testLog) awaits(t *testing.T, want string) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		s.mu.Lock()
@@ -168,7 +168,7 @@ func descriptors(t *testing.T) int {
 // An ordinary user opens 20,000 connections. Root is answered meanwhile, and
 // afterwards so is he.
 func TestFloodOfConnections(t *testing.T) {
-	var log said
+	var log testLog
 	path := serve(t, &server.Server{Log: slog.New(slog.NewTextHandler(&log, nil)),
 		Backend: &fake{status: func(context.Context) (cluster.Status, error) { return cluster.Status{Quorate: true}, nil }}})
 	before := descriptors(t)
@@ -225,7 +225,7 @@ func TestRefusalNamesTheLimit(t *testing.T) {
 
 // An administrator that is not root has more connections than other users.
 func TestAdministratorsAreNotCounted(t *testing.T) {
-	path := serve(t, &server.Server{Rights: allow,
+	path := serve(t, &server.Server{Permissions: allow,
 		Backend: &fake{status: func(context.Context) (cluster.Status, error) { return cluster.Status{}, nil }}})
 	line, _ := nobodyDoes(t, "fill", path)
 	if got := line(); got != "<nil>" {
@@ -236,7 +236,7 @@ func TestAdministratorsAreNotCounted(t *testing.T) {
 // A socket that is removed, with its folder or without, is restored, and one
 // that another process has put there is left alone.
 func TestSocketComesBack(t *testing.T) {
-	var log said
+	var log testLog
 	path := serve(t, &server.Server{Log: slog.New(slog.NewTextHandler(&log, nil)),
 		Backend: &fake{status: func(context.Context) (cluster.Status, error) { return cluster.Status{Quorate: true}, nil }}})
 	back := func() {
@@ -314,7 +314,7 @@ func TestNoDescriptorsForACaller(t *testing.T) {
 		}
 		return
 	}
-	var log said
+	var log testLog
 	path := serve(t, &server.Server{Log: slog.New(slog.NewTextHandler(&log, nil)),
 		Backend: &fake{status: func(context.Context) (cluster.Status, error) { return cluster.Status{Quorate: true}, nil }}})
 	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
@@ -361,7 +361,7 @@ func TestNoDescriptorsForACaller(t *testing.T) {
 // A client that sends a body slowly, or never asks, holds its own
 // connections and no other's.
 func TestSlowCallers(t *testing.T) {
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{
 		status: func(context.Context) (cluster.Status, error) { return cluster.Status{}, nil }}})
 	for i := range 100 {
 		c, err := net.Dial("unix", path)

@@ -128,27 +128,27 @@ func userName(uid uint32) string {
 	return id
 }
 
-// right returns the permission level of the caller in ctx.
-func (s *Server) right(ctx context.Context) wire.Right {
+// permission returns the permission level of the caller in ctx.
+func (s *Server) permission(ctx context.Context) wire.Permission {
 	p, ok := ctx.Value(peerKey{}).(*caller)
 	if !ok {
-		return wire.Look
+		return wire.Inspect
 	}
-	return s.rightOf(p)
+	return s.permissionOf(p)
 }
 
 // trusts reports whether a user has more than read-only permission.
-func (s *Server) trusts(p *caller) bool { return s.rightOf(p) > wire.Look }
+func (s *Server) trusts(p *caller) bool { return s.permissionOf(p) > wire.Inspect }
 
-func (s *Server) rightOf(p *caller) wire.Right {
-	if s.Rights != nil {
-		return s.Rights(p.Uid, p.groups)
+func (s *Server) permissionOf(p *caller) wire.Permission {
+	if s.Permissions != nil {
+		return s.Permissions(p.Uid, p.groups)
 	}
 	admins := ""
 	if s.AdminGroup != nil {
 		admins = s.AdminGroup()
 	}
-	return RightOf(p.Uid, p.groups, admins)
+	return PermissionOf(p.Uid, p.groups, admins)
 }
 
 // body wraps a request body and calls `ended` when a read reaches EOF.

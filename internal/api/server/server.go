@@ -1,7 +1,7 @@
 // Package server implements cmand's side of the protocol in package wire. It checks permissions, limits
 // the resources that callers may use, and recreates the socket if it is deleted.
 //
-// Each request requires a [wire.Right]. The kernel identifies the caller (unix(7), "SO_PEERCRED"). The
+// Each request requires a [wire.Permission]. The kernel identifies the caller (unix(7), "SO_PEERCRED"). The
 // package makes no decisions about the cluster; it passes requests to a [wire.Backend].
 package server
 
@@ -26,9 +26,9 @@ type Server struct {
 	// AdminGroup returns <cman admin_group> of the active configuration. If it is nil or returns "",
 	// only root may configure.
 	AdminGroup func() string
-	// Rights returns the permission level of a user whose process has the given groups. If it is nil,
-	// the server uses [RightOf] with AdminGroup.
-	Rights func(uid uint32, groups []uint32) wire.Right
+	// Permissions returns the permission level of a user whose process has the given groups. If it is nil,
+	// the server uses [PermissionOf] with AdminGroup.
+	Permissions func(uid uint32, groups []uint32) wire.Permission
 	// Log receives warnings about refused connections and a deleted socket. If it is nil, nothing is
 	// logged.
 	Log *slog.Logger
@@ -113,13 +113,13 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, q route) (any, e
 		}
 	}
 	r.Body = &body{http.MaxBytesReader(w, r.Body, q.limit), func() { rc.SetReadDeadline(time.Time{}) }}
-	if q.right > wire.Look && s.right(r.Context()) < q.right {
+	if q.permission > wire.Inspect && s.permission(r.Context()) < q.permission {
 		io.Copy(io.Discard, r.Body) // drain the body, so that the client can read the response
 		return nil, &wire.Refusal{Code: wire.Denied, Message: "Permission denied"}
 	}
 	r = withBrowser(r)
-	if q.path == wire.RightPath {
-		r = r.WithContext(context.WithValue(r.Context(), rightKey{}, s.right(r.Context())))
+	if q.path == wire.PermissionPath {
+		r = r.WithContext(context.WithValue(r.Context(), permissionKey{}, s.permission(r.Context())))
 	}
 	return q.serve(s.Backend, r)
 }

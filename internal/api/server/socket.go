@@ -94,15 +94,15 @@ func (l *Listener) open() error {
 // accept accepts connections until u is closed. After an error, such as running out of file descriptors,
 // it pauses and retries.
 func (l *Listener) accept(u *net.UnixListener) {
-	var said time.Time
+	var logged time.Time
 	for {
 		c, err := u.Accept()
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			if time.Since(said) > logInterval && l.say("cannot accept connections on the control socket", "err", err) {
-				said = time.Now()
+			if time.Since(logged) > logInterval && l.logWarning("cannot accept connections on the control socket", "err", err) {
+				logged = time.Now()
 			}
 			select {
 			case <-l.closed:
@@ -118,8 +118,8 @@ func (l *Listener) accept(u *net.UnixListener) {
 	}
 }
 
-// say logs a warning. It returns false if no logger has been set yet.
-func (l *Listener) say(text string, args ...any) bool {
+// logWarning logs a warning. It returns false if no logger has been set yet.
+func (l *Listener) logWarning(text string, args ...any) bool {
 	warn := l.warn.Load()
 	if warn != nil {
 		(*warn)(text, args...)
@@ -129,7 +129,7 @@ func (l *Listener) say(text string, args ...any) bool {
 
 // watch recreates the socket whenever it has been deleted, until ctx is done.
 func (l *Listener) watch(ctx context.Context) {
-	said := ""
+	output := ""
 	for {
 		select {
 		case <-ctx.Done():
@@ -139,7 +139,7 @@ func (l *Listener) watch(ctx context.Context) {
 		case <-time.After(wait.Aligned(checkInterval)):
 		}
 		if l.there() {
-			said = ""
+			output = ""
 			continue
 		}
 		err := l.open()
@@ -147,10 +147,10 @@ func (l *Listener) watch(ctx context.Context) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err == nil:
-			l.say("the control socket was deleted and has been recreated", "socket", l.path)
-		case err.Error() != said:
-			said = err.Error()
-			l.say("the control socket was deleted and cannot be recreated", "socket", l.path, "err", err)
+			l.logWarning("the control socket was deleted and has been recreated", "socket", l.path)
+		case err.Error() != output:
+			output = err.Error()
+			l.logWarning("the control socket was deleted and cannot be recreated", "socket", l.path, "err", err)
 		}
 	}
 }

@@ -19,14 +19,14 @@ func TestNoDaemonGivesTheSystemsError(t *testing.T) {
 	leaveStale(t, stale)
 	for path, want := range map[string]struct {
 		errno syscall.Errno
-		words string
+		text  string
 	}{
 		filepath.Join(dir, "none"): {syscall.ENOENT, "No such file or directory"},
 		stale:                      {syscall.ECONNREFUSED, "Connection refused"},
 	} {
 		_, err := wire.New(path).Status(t.Context())
-		if !errors.Is(err, want.errno) || wire.SystemError(err) != want.words {
-			t.Errorf("Status on %s = %v (%q); want %q", path, err, wire.SystemError(err), want.words)
+		if !errors.Is(err, want.errno) || wire.SystemError(err) != want.text {
+			t.Errorf("Status on %s = %v (%q); want %q", path, err, wire.SystemError(err), want.text)
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 // route describes one request of the protocol.
 type route struct {
 	method, path string
-	right        wire.Right // required permission level
-	limit        int64      // maximum body size in bytes
+	permission   wire.Permission // required permission level
+	limit        int64           // maximum body size in bytes
 	serve        func(b wire.Backend, r *http.Request) (any, error)
 }
 
@@ -24,36 +24,36 @@ const maxRequest = 64 << 10
 // routes returns all requests of the protocol.
 func routes() []route {
 	return []route{
-		{"GET", wire.StatusPath, wire.Look, 0, serveStatus},
-		{"GET", wire.RightPath, wire.Look, 0, serveRight},
-		{"GET", wire.EventsPath, wire.Look, 0, serveEvents},
-		{"GET", wire.MemberPath, wire.Look, 0, serveMembership},
-		{"GET", wire.PastPath, wire.Look, 0, serveHistory},
-		{"GET", wire.SuitsPath, wire.Look, 0, serveCandidates},
-		{"GET", wire.ProtectionPath, wire.Look, 0, inspecting(serveProtection)},
-		{"GET", wire.DisksPath, wire.Look, 0, inspecting(serveDisks)},
-		{"GET", wire.DetailsPath, wire.Look, 0, inspecting(serveDetails)},
+		{"GET", wire.StatusPath, wire.Inspect, 0, serveStatus},
+		{"GET", wire.PermissionPath, wire.Inspect, 0, servePermission},
+		{"GET", wire.EventsPath, wire.Inspect, 0, serveEvents},
+		{"GET", wire.MemberPath, wire.Inspect, 0, serveMembership},
+		{"GET", wire.PastPath, wire.Inspect, 0, serveHistory},
+		{"GET", wire.SuitsPath, wire.Inspect, 0, serveCandidates},
+		{"GET", wire.ProtectionPath, wire.Inspect, 0, inspecting(serveProtection)},
+		{"GET", wire.DisksPath, wire.Inspect, 0, inspecting(serveDisks)},
+		{"GET", wire.DetailsPath, wire.Inspect, 0, inspecting(serveDetails)},
 		{"GET", wire.AddressesPath, wire.Operate, 0, inspecting(serveAddresses)},
 		{"POST", wire.ReleasePath, wire.Configure, maxRequest, inspecting(serveRelease)},
-		{"GET", wire.OutlinePath, wire.Look, 0, inspecting(serveOutline)},
-		{"GET", wire.UsagePath, wire.Look, 0, inspecting(serveUsage)},
+		{"GET", wire.OutlinePath, wire.Inspect, 0, inspecting(serveOutline)},
+		{"GET", wire.UsagePath, wire.Inspect, 0, inspecting(serveUsage)},
 		{"GET", wire.ScreenshotPath, wire.Operate, 0, inspecting(serveScreenshot)},
 		{"POST", wire.PreviewPath, wire.Operate, maxRequest, inspecting(servePreview)},
 		{"POST", wire.AbortPath, wire.Operate, maxRequest, withJSON(serveAbort)},
-		{"GET", wire.CountersPath, wire.Look, 0, serveCounters},
+		{"GET", wire.CountersPath, wire.Inspect, 0, serveCounters},
 		{"POST", wire.ActPath, wire.Operate, maxRequest, withJSON(serveAct)},
 		{"POST", wire.RebootPath, wire.Configure, maxRequest, inspecting(serveReboot)},
 		{"GET", wire.ConfigPath, wire.Configure, 0, serveConfig},
 		{"PUT", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveUpdate},
 		{"POST", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveObjections},
 		{"POST", wire.CheckPath, wire.Configure, wire.MaxConfig, serveCheck},
-		{"GET", wire.HistoryPath, wire.Look, 0, serveConfigHistory},
+		{"GET", wire.HistoryPath, wire.Inspect, 0, serveConfigHistory},
 		{"POST", wire.ExpectedPath, wire.Configure, maxRequest, withJSON(serveExpected)},
 		{"POST", wire.VotesPath, wire.Configure, maxRequest, withJSON(serveVotes)},
 		{"POST", wire.KillPath, wire.Configure, maxRequest, withJSON(serveKill)},
 		{"POST", wire.LeavePath, wire.Configure, maxRequest, withJSON(serveLeave)},
 		{"POST", wire.FencePath, wire.Configure, maxRequest, withJSON(serveFence)},
-		{"POST", wire.RehearsePath, wire.Operate, maxRequest, withJSON(serveRehearse)},
+		{"POST", wire.FenceDeviceCheckPath, wire.Operate, maxRequest, withJSON(serveFenceDeviceCheck)},
 		{"POST", wire.AckPath, wire.Configure, maxRequest, withJSON(serveAck)},
 		{"POST", wire.ExaminePath, wire.Configure, 0, serveExamine},
 		{"POST", wire.SyncPath, wire.Operate, maxRequest, withJSON(serveSync)},

@@ -43,7 +43,7 @@ func TestBodyTimeoutEndsNoRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	limit := 50 * time.Millisecond
-	s := &Server{Backend: slow{takes: 6 * limit}, Rights: func(uint32, []uint32) wire.Right { return wire.Configure }, bodyTimeout: limit}
+	s := &Server{Backend: slow{takes: 6 * limit}, Permissions: func(uint32, []uint32) wire.Permission { return wire.Configure }, bodyTimeout: limit}
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error)
 	go func() { served <- s.Serve(ctx, l) }()
@@ -80,7 +80,7 @@ func TestEveryRequestIsDocumented(t *testing.T) {
 		if !strings.Contains(section, "\n> "+head) || !strings.Contains(section, "\n< 200 ") {
 			t.Errorf("docs/api.md shows no exchange for %s", head)
 		}
-		if who := map[wire.Right]string{wire.Look: "Anyone", wire.Operate: "Operators", wire.Configure: "Administrators"}[q.right]; !strings.Contains(section, who+" may") {
+		if who := map[wire.Permission]string{wire.Inspect: "Anyone", wire.Operate: "Operators", wire.Configure: "Administrators"}[q.permission]; !strings.Contains(section, who+" may") {
 			t.Errorf("docs/api.md does not say that %s may %s", who, head)
 		}
 	}
@@ -111,11 +111,11 @@ func (readable) Update(context.Context, string, []byte) (wire.UpdateAnswer, erro
 }
 
 func TestEachRequestTakesItsRight(t *testing.T) {
-	takes := map[string]wire.Right{
-		"GET /v1/status": wire.Look, "GET /v1/right": wire.Look, "GET /v1/events": wire.Look, "GET /v1/membership": wire.Look, "GET /v1/history": wire.Look, "GET /v1/counters": wire.Look, "GET /v1/candidates": wire.Look, "GET /v1/config/history": wire.Look,
-		"GET /v1/protection": wire.Look, "GET /v1/disks": wire.Look, "GET /v1/config/outline": wire.Look,
-		"GET /v1/details": wire.Look, "GET /v1/addresses": wire.Operate, "POST /v1/services/release": wire.Configure,
-		"GET /v1/usage": wire.Look, "GET /v1/screenshot": wire.Operate, "POST /v1/services/preview": wire.Operate,
+	takes := map[string]wire.Permission{
+		"GET /v1/status": wire.Inspect, "GET /v1/right": wire.Inspect, "GET /v1/events": wire.Inspect, "GET /v1/membership": wire.Inspect, "GET /v1/history": wire.Inspect, "GET /v1/counters": wire.Inspect, "GET /v1/candidates": wire.Inspect, "GET /v1/config/history": wire.Inspect,
+		"GET /v1/protection": wire.Inspect, "GET /v1/disks": wire.Inspect, "GET /v1/config/outline": wire.Inspect,
+		"GET /v1/details": wire.Inspect, "GET /v1/addresses": wire.Operate, "POST /v1/services/release": wire.Configure,
+		"GET /v1/usage": wire.Inspect, "GET /v1/screenshot": wire.Operate, "POST /v1/services/preview": wire.Operate,
 		"POST /v1/services/act": wire.Operate, "POST /v1/migrations/abort": wire.Operate, "POST /v1/fence/rehearse": wire.Operate,
 		"GET /v1/config": wire.Configure, "PUT /v1/config": wire.Configure, "POST /v1/config": wire.Configure, "POST /v1/config/check": wire.Configure,
 		"POST /v1/expected": wire.Configure, "POST /v1/votes": wire.Configure, "POST /v1/kill": wire.Configure, "POST /v1/leave": wire.Configure,
@@ -123,12 +123,12 @@ func TestEachRequestTakesItsRight(t *testing.T) {
 		"POST /v1/records/sync": wire.Operate, "POST /v1/records/restore": wire.Configure,
 		"POST /v1/fence": wire.Configure, "POST /v1/fence/ack": wire.Configure, "POST /v1/key": wire.Configure, "POST /v1/examine": wire.Configure,
 	}
-	for _, caller := range []wire.Right{wire.Look, wire.Operate, wire.Configure} {
+	for _, caller := range []wire.Permission{wire.Inspect, wire.Operate, wire.Configure} {
 		l, err := Listen(filepath.Join(t.TempDir(), "s"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &Server{Backend: readable{}, Rights: func(uint32, []uint32) wire.Right { return caller }}
+		s := &Server{Backend: readable{}, Permissions: func(uint32, []uint32) wire.Permission { return caller }}
 		ctx, cancel := context.WithCancel(t.Context())
 		served := make(chan error)
 		go func() { served <- s.Serve(ctx, l) }()
@@ -136,7 +136,7 @@ func TestEachRequestTakesItsRight(t *testing.T) {
 			DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", l.Addr().String()) }}}
 		for _, q := range routes() {
 			name := q.method + " " + q.path
-			right, ok := takes[name]
+			permission, ok := takes[name]
 			if !ok {
 				t.Fatalf("nobody has said which right %s takes", name)
 			}
@@ -149,13 +149,13 @@ func TestEachRequestTakesItsRight(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 				continue
 			}
-			var said wire.RightAnswer
-			if q.path == wire.RightPath && (json.NewDecoder(answer.Body).Decode(&said) != nil || said.Right != caller.String()) {
-				t.Errorf("who has right %s is told %q", caller, said.Right)
+			var said wire.PermissionAnswer
+			if q.path == wire.PermissionPath && (json.NewDecoder(answer.Body).Decode(&said) != nil || said.Permission != caller.String()) {
+				t.Errorf("who has right %s is told %q", caller, said.Permission)
 			}
 			answer.Body.Close()
-			if denied := answer.StatusCode == http.StatusForbidden; denied != (caller < right) {
-				t.Errorf("%s by who has right %d: %s; it takes right %d", name, caller, answer.Status, right)
+			if denied := answer.StatusCode == http.StatusForbidden; denied != (caller < permission) {
+				t.Errorf("%s by who has right %d: %s; it takes right %d", name, caller, answer.Status, permission)
 			}
 		}
 		cancel()
@@ -171,10 +171,10 @@ func TestRightsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := map[string]wire.Right{"| look |": wire.Look, "| operate |": wire.Operate, "| configure |": wire.Configure}
-	documented := map[string]wire.Right{}
+	rows := map[string]wire.Permission{"| look |": wire.Inspect, "| operate |": wire.Operate, "| configure |": wire.Configure}
+	documented := map[string]wire.Permission{}
 	for line := range strings.Lines(string(text)) {
-		for head, right := range rows {
+		for head, permission := range rows {
 			if !strings.HasPrefix(line, head) {
 				continue
 			}
@@ -183,15 +183,15 @@ func TestRightsAreDocumented(t *testing.T) {
 					if _, twice := documented[word]; twice {
 						t.Errorf("%s stands there twice", word)
 					}
-					documented[word] = right
+					documented[word] = permission
 				}
 			}
 		}
 	}
 	for _, q := range routes() {
 		name := q.method + " " + q.path
-		if right, ok := documented[name]; !ok || right != q.right {
-			t.Errorf("%s takes right %d; SECURITY.md says %d, %v", name, q.right, right, ok)
+		if permission, ok := documented[name]; !ok || permission != q.permission {
+			t.Errorf("%s takes right %d; SECURITY.md says %d, %v", name, q.permission, permission, ok)
 		}
 		delete(documented, name)
 	}
@@ -205,21 +205,21 @@ func TestRightOfGroups(t *testing.T) {
 		uid    uint32
 		groups string
 		admins string
-		want   wire.Right
+		want   wire.Permission
 	}{
 		{0, "", "", wire.Configure},
 		{0, "", "admins", wire.Configure},
-		{1000, "", "", wire.Look},
-		{1000, "", "admins", wire.Look},
+		{1000, "", "", wire.Inspect},
+		{1000, "", "admins", wire.Inspect},
 		{1000, "cluster", "", wire.Operate},
 		{1000, "cluster", "admins", wire.Operate},
 		{1000, "admins", "admins", wire.Configure},
-		{1000, "admins", "", wire.Look},
+		{1000, "admins", "", wire.Inspect},
 		{1000, "users cluster admins", "admins", wire.Configure},
 		{1000, "cluster", "cluster", wire.Configure},
 	} {
 		in := func(group string) bool { return slices.Contains(strings.Fields(c.groups), group) }
-		if got := rightOf(c.uid, in, c.admins); got != c.want {
+		if got := permissionOf(c.uid, in, c.admins); got != c.want {
 			t.Errorf("uid %d in groups %q, admin_group %q: right %d; want %d", c.uid, c.groups, c.admins, got, c.want)
 		}
 	}

@@ -36,8 +36,8 @@ func (a *asked) LeaveCluster(_ context.Context, l wire.Leaving) error {
 func (a *asked) Fence(_ context.Context, q wire.FenceRequest) (wire.FenceAnswer, error) {
 	return fenceAnswer, a.note("fence %v", q)
 }
-func (a *asked) Rehearse(_ context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
-	return wire.RehearsalAnswer{Runs: fenceAnswer.Runs, Silent: []wire.NodeProblem{{Node: "n3", Problem: "away"}}}, a.note("rehearse %v", q)
+func (a *asked) CheckFenceDevices(_ context.Context, q wire.FenceDeviceCheck) (wire.FenceDeviceCheckAnswer, error) {
+	return wire.FenceDeviceCheckAnswer{Runs: fenceAnswer.Runs, Silent: []wire.NodeProblem{{Node: "n3", Problem: "away"}}}, a.note("rehearse %v", q)
 }
 
 func (a *asked) Examine(context.Context) (wire.ExamineAnswer, error) {
@@ -49,7 +49,7 @@ var fenceAnswer = wire.FenceAnswer{Node: "n", Result: wire.FenceFailed, On: true
 
 func TestVotesAndFencingReachTheBackend(t *testing.T) {
 	a := &asked{}
-	c := wire.New(serve(t, &server.Server{Rights: allow, Backend: a}))
+	c := wire.New(serve(t, &server.Server{Permissions: allow, Backend: a}))
 	ctx := t.Context()
 	for what, err := range map[string]error{"a": c.SetExpected(ctx, 3), "b": c.SetVotes(ctx, "", 2), "c": c.SetVotes(ctx, "n", 0), "d": c.KillNode(ctx, "n"),
 		"e": c.LeaveCluster(ctx, wire.Leaving{Remove: true})} {
@@ -64,9 +64,9 @@ func TestVotesAndFencingReachTheBackend(t *testing.T) {
 	if diff := cmp.Diff(fenceAnswer, got); diff != "" || err != nil || a.got[5] != "fence {n status 2 true}" {
 		t.Errorf("Fence: %v, %q, differs:\n%s", err, a.got, diff)
 	}
-	rehearsed, err := c.Rehearse(ctx, wire.Rehearsal{All: true})
-	if err != nil || len(rehearsed.Runs) != 1 || len(rehearsed.Silent) != 1 || a.got[6] != "rehearse {true false false}" {
-		t.Errorf("Rehearse = %+v, %v; %q", rehearsed, err, a.got)
+	checked, err := c.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: true})
+	if err != nil || len(checked.Runs) != 1 || len(checked.Silent) != 1 || a.got[6] != "rehearse {true false false}" {
+		t.Errorf("Rehearse = %+v, %v; %q", checked, err, a.got)
 	}
 	examined, err := c.Examine(ctx)
 	if err != nil || len(examined.Nodes) != 1 || examined.Nodes[0].Facts["a"]["b"] != "c" || a.got[7] != "examine" {

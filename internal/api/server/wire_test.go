@@ -68,8 +68,8 @@ func (f *fake) Watch(ctx context.Context, emit func(wire.Event) error) error {
 	return f.watch(ctx, emit)
 }
 
-func allow(uint32, []uint32) wire.Right { return wire.Configure }
-func deny(uint32, []uint32) wire.Right  { return wire.Look }
+func allow(uint32, []uint32) wire.Permission { return wire.Configure }
+func deny(uint32, []uint32) wire.Permission  { return wire.Inspect }
 
 // serve runs s on a new socket until the test ends.
 func serve(t *testing.T, s *server.Server) string {
@@ -124,7 +124,7 @@ func TestStatusArrivesWhole(t *testing.T) {
 func TestActCarriesRequestAndAnswer(t *testing.T) {
 	want := wire.Action{Verb: cluster.Relocate, Service: "vm:web", Target: 2, ByDomain: true}
 	var got wire.Action
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{act: func(_ context.Context, a wire.Action) (wire.Answer, error) {
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{act: func(_ context.Context, a wire.Action) (wire.Answer, error) {
 		got = a
 		return wire.Answer{Result: cluster.RunsOnOriginal, Owner: 3}, nil
 	}}})
@@ -137,7 +137,7 @@ func TestActCarriesRequestAndAnswer(t *testing.T) {
 func TestDryRunIsAnswered(t *testing.T) {
 	want := wire.Answer{Problem: "nobody may", DryRun: &cluster.DryRun{Steps: []string{"nothing"},
 		Candidates: []cluster.Candidate{{Node: 1, Score: "best"}, {Node: 2, Score: "illegal", Reason: "drained"}}}}
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{act: func(_ context.Context, a wire.Action) (wire.Answer, error) {
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{act: func(_ context.Context, a wire.Action) (wire.Answer, error) {
 		if !a.DryRun {
 			t.Error("a dry run reaches the backend as a real one")
 		}
@@ -153,7 +153,7 @@ func TestMembershipAndHistoryAreForAnyone(t *testing.T) {
 	member := cluster.VoteTable{Cluster: cluster.Info{Name: "alpha"}, Expected: 3, Quorum: 2, Groups: []string{"239.192.1.2"},
 		Nodes: []cluster.Voter{{Name: "node1", ID: 1, Online: true, Votes: 1, Joined: 1262304000, Incarnation: 4, Addresses: []string{"192.0.2.1"}}}}
 	entry := cluster.Entry{Began: 1, Ended: 2, Service: "vm:a&b c", What: "migrate", By: "root@node1", From: 1, To: 2, Result: cluster.Failure, Reason: "no"}
-	path := serve(t, &server.Server{Rights: deny, Backend: &fake{
+	path := serve(t, &server.Server{Permissions: deny, Backend: &fake{
 		membership: func() (cluster.VoteTable, error) { return member, nil },
 		history: func(service string) ([]cluster.Entry, error) {
 			if service == entry.Service {
@@ -176,7 +176,7 @@ func TestMembershipAndHistoryAreForAnyone(t *testing.T) {
 }
 
 func TestCallerIsNamed(t *testing.T) {
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{ack: func(string) error { return nil },
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{ack: func(string) error { return nil },
 		act: func(ctx context.Context, _ wire.Action) (wire.Answer, error) {
 			return wire.Answer{Problem: server.Caller(ctx)}, nil
 		}}})
@@ -210,7 +210,7 @@ func TestUpdateCarriesTextUnchanged(t *testing.T) {
 	want := wire.UpdateAnswer{From: 7, To: 8, Faults: []string{"a:1:2: b"}, Problem: "no", Nodes: []wire.NodeProblem{{Node: "n2", Problem: "away"}}}
 	var file string
 	var sent []byte
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{update: func(f string, b []byte) (wire.UpdateAnswer, error) {
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{update: func(f string, b []byte) (wire.UpdateAnswer, error) {
 		file, sent = f, b
 		return want, nil
 	}}})
@@ -224,7 +224,7 @@ func TestUpdateCarriesTextUnchanged(t *testing.T) {
 }
 
 func TestBrokenConnectionIsNoAnswer(t *testing.T) {
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{act: func(context.Context, wire.Action) (wire.Answer, error) {
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{act: func(context.Context, wire.Action) (wire.Answer, error) {
 		panic(http.ErrAbortHandler)
 	}}})
 	a, err := wire.New(path).Act(t.Context(), wire.Action{Verb: cluster.Stop})
@@ -234,7 +234,7 @@ func TestBrokenConnectionIsNoAnswer(t *testing.T) {
 }
 
 func TestRefusalKeepsItsCode(t *testing.T) {
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{ack: func(node string) error {
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{ack: func(node string) error {
 		switch node {
 		case "node1":
 			return &wire.Refusal{Code: wire.NotWaiting, Message: "node1 is not waiting to be fenced"}
@@ -267,7 +267,7 @@ func TestRefusalKeepsItsCode(t *testing.T) {
 func TestWatch(t *testing.T) {
 	more := make(chan uint64)
 	gone := make(chan error, 1)
-	path := serve(t, &server.Server{Rights: deny, Backend: &fake{
+	path := serve(t, &server.Server{Permissions: deny, Backend: &fake{
 		watch: func(ctx context.Context, emit func(wire.Event) error) error {
 			for {
 				select {
@@ -304,7 +304,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestWhoMayNotActMayAsk(t *testing.T) {
-	path := serve(t, &server.Server{Rights: deny, Backend: &fake{
+	path := serve(t, &server.Server{Permissions: deny, Backend: &fake{
 		status: func(context.Context) (cluster.Status, error) { return cluster.Status{Quorate: true}, nil },
 	}})
 	c := wire.New(path)
@@ -321,7 +321,7 @@ func TestWhoMayNotActMayAsk(t *testing.T) {
 		"KillNode":        c.KillNode(t.Context(), "n"),
 		"LeaveCluster":    c.LeaveCluster(t.Context(), wire.Leaving{}),
 		"Fence":           second(c.Fence(t.Context(), wire.FenceRequest{Node: "n", Action: wire.FenceOff})),
-		"Rehearse":        second(c.Rehearse(t.Context(), wire.Rehearsal{})),
+		"Rehearse":        second(c.CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{})),
 		"Examine":         second(c.Examine(t.Context())),
 		"Update":          second(c.Update(t.Context(), "f", nil)),
 		"Update of 16 MB": second(c.Update(t.Context(), "f", make([]byte, 16<<20))),
@@ -448,7 +448,7 @@ func send(t *testing.T, path string, text []byte) {
 
 func TestActEndsWhenTheCallerGoesAway(t *testing.T) {
 	started, ended := make(chan bool), make(chan error, 1)
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{act: func(ctx context.Context, _ wire.Action) (wire.Answer, error) {
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{act: func(ctx context.Context, _ wire.Action) (wire.Answer, error) {
 		close(started)
 		<-ctx.Done()
 		ended <- ctx.Err()
@@ -478,7 +478,7 @@ func TestServeEndsRequestsUnderWay(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error)
-	s := &server.Server{Rights: allow, Backend: &fake{act: func(ctx context.Context, _ wire.Action) (wire.Answer, error) {
+	s := &server.Server{Permissions: allow, Backend: &fake{act: func(ctx context.Context, _ wire.Action) (wire.Answer, error) {
 		close(started)
 		<-ctx.Done()
 		return wire.Answer{Result: cluster.Aborted}, nil
@@ -503,7 +503,7 @@ func TestServeEndsRequestsUnderWay(t *testing.T) {
 }
 
 func TestUnreadableRequestsAreRefused(t *testing.T) {
-	path := serve(t, &server.Server{Rights: allow, Backend: &fake{}})
+	path := serve(t, &server.Server{Permissions: allow, Backend: &fake{}})
 	hc := &http.Client{Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial("unix", path)
 	}}}

@@ -10,8 +10,8 @@ type FenceBackend interface {
 	// Fence runs the fence agents for the node named in q, and returns when they have finished. The agents run
 	// on the local node.
 	Fence(ctx context.Context, q FenceRequest) (FenceAnswer, error)
-	// Rehearse tests fencing by querying the status of every fence device of every node.
-	Rehearse(ctx context.Context, q Rehearsal) (RehearsalAnswer, error)
+	// CheckFenceDevices tests fencing by querying the status of every fence device of every node.
+	CheckFenceDevices(ctx context.Context, q FenceDeviceCheck) (FenceDeviceCheckAnswer, error)
 }
 
 // FenceAction is the operation that fence_node requests.
@@ -78,21 +78,21 @@ func Untested(runs []FenceRun) bool {
 	return !slices.ContainsFunc(runs, func(r FenceRun) bool { return r.Result != StatusUnsupported })
 }
 
-// Rehearsal is the request that fence_check sends: a status query to all fence devices.
-type Rehearsal struct {
+// FenceDeviceCheck is the request that fence_check sends: a status query to all fence devices.
+type FenceDeviceCheck struct {
 	All   bool `json:"all,omitempty"`   // query from every member, not only from this node
 	Force bool `json:"force,omitempty"` // run even if another fence_check is in progress on this node
 	// Sample applies only with All. Each node's devices are then queried by two other members, not by all.
 	Sample bool `json:"sample,omitempty"`
 }
 
-// NotMember is the NodeProblem.Problem in RehearsalAnswer.Silent for a node that is not a member.
+// NotMember is the NodeProblem.Problem in FenceDeviceCheckAnswer.Silent for a node that is not a member.
 const NotMember = "the node is not a member"
 
-// RehearsalAnswer is the response to a Rehearsal.
-type RehearsalAnswer struct {
+// FenceDeviceCheckAnswer is the response to a FenceDeviceCheck.
+type FenceDeviceCheckAnswer struct {
 	Runs []FenceRun `json:"runs"` // by member, node, method and device, in cluster.conf's order
-	// Silent lists the members that did not answer, and why. With Rehearsal.All, it also lists the nodes
+	// Silent lists the members that did not answer, and why. With FenceDeviceCheck.All, it also lists the nodes
 	// that are not members.
 	Silent []NodeProblem `json:"silent,omitempty"`
 }
@@ -102,7 +102,7 @@ func (c *Client) Fence(ctx context.Context, q FenceRequest) (FenceAnswer, error)
 	return ask[FenceAnswer](ctx, c, "POST", FencePath, q)
 }
 
-// Rehearse queries the status of all fence devices and waits for the results, with no timeout.
-func (c *Client) Rehearse(ctx context.Context, q Rehearsal) (RehearsalAnswer, error) {
-	return ask[RehearsalAnswer](ctx, c, "POST", RehearsePath, q)
+// CheckFenceDevices queries the status of all fence devices and waits for the results, with no timeout.
+func (c *Client) CheckFenceDevices(ctx context.Context, q FenceDeviceCheck) (FenceDeviceCheckAnswer, error) {
+	return ask[FenceDeviceCheckAnswer](ctx, c, "POST", FenceDeviceCheckPath, q)
 }

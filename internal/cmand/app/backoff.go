@@ -85,13 +85,13 @@ func (b backoff) wait(ctx context.Context, local cluster.NodeID, first time.Dura
 		return nil
 	}
 	log.Warn("delaying the join, because this node prevented the other nodes from forming a membership", "times", n, "for", left.Round(time.Second))
-	over, look := time.After(left), time.NewTicker(time.Second)
-	defer look.Stop()
+	over, poll := time.After(left), time.NewTicker(time.Second)
+	defer poll.Stop()
 	for {
 		select {
 		case <-over:
 			return nil
-		case <-look.C:
+		case <-poll.C:
 			if n, _ := b.count(); n == 0 { // an administrator has removed the file
 				return nil
 			}

@@ -34,7 +34,7 @@ type paths struct{ config, socket, runDir, stateDir, logDir, watchdog string }
 // Run executes a cmand command line and returns the exit status.
 func Run(args []string, stdout, stderr io.Writer) int {
 	var p paths
-	said := stderr // destination of the final error message
+	output := stderr // destination of the final error message
 	app := &cli.App{
 		Name: "cmand", Usage: "cluster membership, fencing and service manager", Version: version + ", " + stateOfRelease,
 		Description: "Normally started by systemd. See cmand(8). Examples:\n\nsystemctl enable --now cmand\ncmand doctor",
@@ -59,7 +59,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			ignoreSignals()
 			debug.SetGCPercent(50) // cmand is mostly idle, so memory matters more than CPU time
 			sink := openLog(stderr)
-			said = sink
+			output = sink
 			logs := openRHCSLog(sink, p.logDir, syslogSocket)
 			defer logs.flush(flushTime)
 			if err := proc.ExemptSelfFromOOM(); err != nil {
@@ -77,9 +77,9 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return int(code)
 	}
 	if err != nil && err != errFound {
-		fmt.Fprintf(said, "cmand: %v\n", err)
+		fmt.Fprintf(output, "cmand: %v\n", err)
 	}
-	if sink, ok := said.(*sink); ok {
+	if sink, ok := output.(*sink); ok {
 		sink.flush(flushTime)
 	}
 	return exitStatus(err)
@@ -169,7 +169,7 @@ func serve(p paths, logs *rhcsLog) error {
 			kill()
 			e.hung, e.late = nil, time.After(time.Second)
 		case <-e.over:
-			if e.over = nil; e.told > 0 {
+			if e.over = nil; e.signals > 0 {
 				e.late = time.After(endTime)
 			} else {
 				e.late = time.After(destroyTime)
@@ -192,7 +192,7 @@ type ending struct {
 	kill    func()          // stops the daemon immediately and leaves the VMs running
 
 	node       *node // nil during startup
-	told       int   // number of signals received
+	signals    int   // number of signals received
 	purposes   chan purpose
 	late, hung <-chan time.Time
 	over       <-chan struct{} // closed when the event loop has exited
@@ -200,19 +200,19 @@ type ending struct {
 
 func (e *ending) started(n *node) {
 	e.node, e.over, e.late = n, n.daemon.Stopped(), nil
-	if e.told > 0 {
+	if e.signals > 0 {
 		go e.ask(n)
 	}
 }
 
 func (e *ending) signalled(s os.Signal) {
-	e.told++
+	e.signals++
 	switch {
-	case e.node == nil && e.told == 1:
+	case e.node == nil && e.signals == 1:
 		e.log.Info("shutdown requested during startup", "signal", s)
 		e.giveUp()
 		e.late = time.After(endTime)
-	case e.told == 1:
+	case e.signals == 1:
 		go e.ask(e.node)
 	default:
 		e.kill()
@@ -257,7 +257,7 @@ func (e *ending) result(err error) error {
 	case errors.Is(err, local.ErrLeft):
 		e.log.Info("Exiting")
 		return nil
-	case e.node == nil && e.told > 0:
+	case e.node == nil && e.signals > 0:
 		e.log.Info("Exiting", "before", err)
 		return nil
 	}

@@ -47,10 +47,10 @@ func TestRefusals(t *testing.T) {
 		return path
 	}
 	for _, c := range []struct {
-		fact   string
-		args   []string
-		status int
-		says   string
+		fact    string
+		args    []string
+		status  int
+		message string
 	}{
 		{"an unknown option", []string{"--frob"}, 64, "frob"},
 		{"an operand", []string{"start"}, 64, `unexpected argument "start"`},
@@ -71,8 +71,8 @@ func TestRefusals(t *testing.T) {
 	} {
 		t.Run(c.fact, func(t *testing.T) {
 			status, stdout, stderr := cmand(c.args...)
-			if status != c.status || stdout != "" || !strings.Contains(stderr, c.says) {
-				t.Errorf("cmand %q = %d, stdout %q, stderr %q; want %d and %q", c.args, status, stdout, stderr, c.status, c.says)
+			if status != c.status || stdout != "" || !strings.Contains(stderr, c.message) {
+				t.Errorf("cmand %q = %d, stdout %q, stderr %q; want %d and %q", c.args, status, stdout, stderr, c.status, c.message)
 			}
 		})
 	}

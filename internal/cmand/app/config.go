@@ -10,21 +10,21 @@ import (
 )
 
 // configuration returns the text that this node starts with: cluster.conf, or the last active configuration
-// if inForce is set or the file holds an edit that has not been activated.
+// if active is set or the file holds an edit that has not been activated.
 //
-// Callers set inForce if the cluster kept running without this cmand: corosync still runs on this host, or
+// Callers set active if the cluster kept running without this cmand: corosync still runs on this host, or
 // this node left so that the other nodes could form a membership. The file may then contain a partial edit, or
 // an edit that no administrator has activated yet. With such a file, this node could lose its membership
 // because its configuration differs from that of the others, or be fenced because cmand fails to start.
 //
 // configuration rejects a config_version above conf.MaxVersion, unless the text is the last active
 // configuration.
-func configuration(p paths, inForce bool, log *slog.Logger) ([]byte, error) {
+func configuration(p paths, active bool, log *slog.Logger) ([]byte, error) {
 	text, err := conf.ReadFile(p.config)
 	kept := daemon.LastConfig(p.stateDir)
 	pending := conf.IsPendingEdit(p.config, text)
 	text, kept = conf.Portable(text), conf.Portable(kept)
-	if inForce || pending {
+	if active || pending {
 		if kept != nil && !bytes.Equal(kept, text) {
 			if doc, kerr := conf.Parse(p.config, kept); kerr == nil {
 				c, _ := doc.Config()

@@ -27,7 +27,7 @@ func TestEditsWaitForTheirUpdate(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		file, kept string
-		inForce    bool
+		active     bool
 		edited     string // what ccs says that it has left there
 		want       string
 	}{
@@ -46,11 +46,11 @@ func TestEditsWaitForTheirUpdate(t *testing.T) {
 			write("config/3.conf", tc.kept)
 			write("cluster.conf-edited", fmt.Sprintf("%x\n", sha256.Sum256([]byte(tc.edited))))
 			log := &strings.Builder{}
-			got, err := configuration(p, tc.inForce, slog.New(slog.NewTextHandler(log, nil)))
+			got, err := configuration(p, tc.active, slog.New(slog.NewTextHandler(log, nil)))
 			if string(got) != tc.want || err != nil {
 				t.Errorf("it starts with %q, %v; want %q", got, err, tc.want)
 			}
-			if told := strings.Contains(log.String(), "in_force=3"); told != (tc.want != tc.file) {
+			if notified := strings.Contains(log.String(), "in_force=3"); notified != (tc.want != tc.file) {
 				t.Errorf("the log says %q", log)
 			}
 		})

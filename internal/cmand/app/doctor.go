@@ -62,7 +62,7 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 				socket = p.socket
 			}
 			v := visit{paths: *p, client: wire.New(socket), local: local, progress: progressOn(c.App.ErrWriter)}
-			if err := v.look(c.Context); err != nil {
+			if err := v.collect(c.Context); err != nil {
 				return err
 			}
 			if document {
@@ -73,9 +73,9 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 	}
 }
 
-// look collects the findings. Normally the cmand of each node examines that node. With --local, or if cmand
+// collect collects the findings. Normally the cmand of each node examines that node. With --local, or if cmand
 // is not running, this process examines only the local node.
-func (v *visit) look(ctx context.Context) error {
+func (v *visit) collect(ctx context.Context) error {
 	st, err := v.client.Status(ctx)
 	if err == nil && !v.local {
 		return v.all(ctx, st)
@@ -86,7 +86,7 @@ func (v *visit) look(ctx context.Context) error {
 	running := err == nil
 	asking := v.beside(func(other *visit) {
 		if running {
-			other.rehearse(ctx)
+			other.checkFenceDevices(ctx)
 		} else {
 			other.devices(ctx)
 		}
@@ -100,7 +100,7 @@ func (v *visit) look(ctx context.Context) error {
 	}
 	v.take([]cluster.Examination{found}, cluster.Status{})
 	if !running {
-		v.say(cluster.FoundWarning, found.Node, "cmand", "systemctl start cmand; journalctl -u cmand", "cmand is not running, so only this node was checked, using "+v.paths.config)
+		v.add(cluster.FoundWarning, found.Node, "cmand", "systemctl start cmand; journalctl -u cmand", "cmand is not running, so only this node was checked, using "+v.paths.config)
 	}
 	v.findings = append(v.findings, asked...)
 	return nil
@@ -123,7 +123,7 @@ func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
 
 // all asks every member to examine itself, and queries the fence devices concurrently.
 func (v *visit) all(ctx context.Context, st cluster.Status) error {
-	asking := v.beside(func(other *visit) { other.rehearse(ctx) })
+	asking := v.beside(func(other *visit) { other.checkFenceDevices(ctx) })
 	done := v.progress.step(cluster.Plural(len(st.Members), "node"))
 	a, err := v.client.Examine(ctx)
 	done()
@@ -142,7 +142,7 @@ func (v *visit) all(ctx context.Context, st cluster.Status) error {
 	v.take(a.Nodes, st)
 	v.findings = append(v.findings, doctor.Protection(ctx, st, v.client.Protection)...)
 	for _, n := range a.Silent {
-		v.say(cluster.FoundError, n.Node, "cmand", "ssh "+n.Node+" systemctl status cmand", "this node was not checked: "+n.Problem)
+		v.add(cluster.FoundError, n.Node, "cmand", "ssh "+n.Node+" systemctl status cmand", "this node was not checked: "+n.Problem)
 	}
 	v.findings = append(v.findings, asked...)
 	return nil
@@ -156,20 +156,20 @@ func (v *visit) take(all []cluster.Examination, st cluster.Status) {
 	v.findings = append(v.findings, doctor.Compare(all, st)...)
 }
 
-func (v *visit) say(severity, node, check, command, text string) {
+func (v *visit) add(severity, node, check, command, text string) {
 	v.findings = append(v.findings, cluster.Finding{Severity: severity, Node: node, Check: check, Text: text, Command: command})
 }
 
-// rehearse asks cmand to query the fence devices, as fence_check does.
-func (v *visit) rehearse(ctx context.Context) {
+// checkFenceDevices asks cmand to query the fence devices, as fence_check does.
+func (v *visit) checkFenceDevices(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, devicesTime)
 	defer cancel()
-	a, err := v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local, Sample: !v.local})
+	a, err := v.client.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: !v.local, Sample: !v.local})
 	if errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) { // an earlier release of cmand does not support Sample
-		a, err = v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local})
+		a, err = v.client.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: !v.local})
 	}
 	if err != nil {
-		v.say(cluster.FoundWarning, "", "fence devices", "fence_check --all -v", "cannot query the fence devices: "+err.Error())
+		v.add(cluster.FoundWarning, "", "fence devices", "fence_check --all -v", "cannot query the fence devices: "+err.Error())
 		return
 	}
 	for _, r := range a.Runs {
@@ -180,7 +180,7 @@ func (v *visit) rehearse(ctx context.Context) {
 	for _, n := range a.Silent {
 		// visit.all reports a node that is not a member as an error.
 		if n.Problem != wire.NotMember {
-			v.say(cluster.FoundWarning, n.Node, "fence devices", "fence_check --all -v", "cannot query the fence devices: "+n.Problem)
+			v.add(cluster.FoundWarning, n.Node, "fence devices", "fence_check --all -v", "cannot query the fence devices: "+n.Problem)
 		}
 	}
 }
@@ -191,7 +191,7 @@ func (v *visit) devices(ctx context.Context) {
 	defer cancel()
 	c, me, err := whoIsHere(ctx, v.paths)
 	if err != nil {
-		return // visit.look reports this error
+		return // visit.collect reports this error
 	}
 	agents := &fence.Fencer{}
 	for _, n := range c.Nodes {
@@ -218,7 +218,7 @@ func (v *visit) mute(from, node, device, agent, problem string) {
 	if strings.Contains(problem, "ERROR:") {
 		problem = cluster.FenceCause(problem)
 	}
-	v.say(cluster.FoundError, from, "fence devices", "fence_node -vv -S "+node,
+	v.add(cluster.FoundError, from, "fence devices", "fence_node -vv -S "+node,
 		fmt.Sprintf("fence device %s (%s) cannot report the status of %s: %s", device, agent, node, strings.Join(strings.Fields(problem), " ")))
 }
 

@@ -26,11 +26,11 @@ func (e examined) Status(context.Context) (cluster.Status, error) { return clust
 func (e examined) Examine(context.Context) (wire.ExamineAnswer, error) {
 	return wire.ExamineAnswer{Nodes: e.nodes, Silent: e.silent}, nil
 }
-func (e examined) Rehearse(_ context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
+func (e examined) CheckFenceDevices(_ context.Context, q wire.FenceDeviceCheck) (wire.FenceDeviceCheckAnswer, error) {
 	if !q.All || !q.Sample {
-		return wire.RehearsalAnswer{}, errors.New("want a sample of all")
+		return wire.FenceDeviceCheckAnswer{}, errors.New("want a sample of all")
 	}
-	return wire.RehearsalAnswer{Runs: e.runs}, nil
+	return wire.FenceDeviceCheckAnswer{Runs: e.runs}, nil
 }
 
 func TestDoctor(t *testing.T) {

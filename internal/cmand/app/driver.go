@@ -50,7 +50,7 @@ func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
 		Node:     node,
 		StateDir: p.stateDir,
 		SSH:      &ssh.Dialer{Warn: func(text string) { log.Warn("SSH configuration: " + text) }},
-		Note:     func(machine, text string) { log.Warn(text, "vm", machine) },
+		Note:     func(vm, text string) { log.Warn(text, "vm", vm) },
 	})
 }
 

@@ -19,10 +19,10 @@ const (
 	// I/O stays suspended and a promotion fails.
 	exitPeerFenced exitCode = 7
 
-	// linkPatience is how long the replication link to a member may be down before that member is fenced. A
+	// linkTimeout is how long the replication link to a member may be down before that member is fenced. A
 	// DRBD primary with a higher node ID than its peer waits three times as long, so that the two nodes do
 	// not fence each other.
-	linkPatience = 30 * time.Second
+	linkTimeout  = 30 * time.Second
 	linkInterval = 5 * time.Second
 )
 
@@ -52,9 +52,9 @@ func fencePeer(ctx context.Context, client *wire.Client) error {
 		err = client.FenceForDLM(waiting, wire.DLMFenceRequest{Peer: peer.ID})
 		expired := waiting.Err() != nil
 		cancel()
-		patience := linkPatience
+		timeout := linkTimeout
 		if status.Local > peer.ID && primary {
-			patience *= 3
+			timeout *= 3
 		}
 		stays := status.Quorate && peer.Online && len(status.Fencing) == 0
 		switch {
@@ -64,7 +64,7 @@ func fencePeer(ctx context.Context, client *wire.Client) error {
 			return err
 		case !stays && primary:
 			memberSince = time.Now()
-		case time.Since(memberSince) < patience:
+		case time.Since(memberSince) < timeout:
 		case !primary:
 			return fmt.Errorf("cannot promote DRBD resource %s: %s may have newer data; connect the resource first", resource, peer.Name)
 		default:

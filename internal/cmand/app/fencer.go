@@ -26,8 +26,8 @@ func (f fencer) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([
 		return f.PowerOff(ctx, c, a.Victim, a.Method)
 	}
 	tried, err := f.Method(ctx, c, a.Victim, a.Method, a.SelfFence)
-	if err != nil && a.Fabric && f.CutOff(ctx, c, f.local) {
-		return tried, fmt.Errorf("%w: %v", cluster.ErrCutOff, err)
+	if err != nil && a.Fabric && f.FabricFenced(ctx, c, f.local) {
+		return tried, fmt.Errorf("%w: %v", cluster.ErrFabricFenced, err)
 	}
 	return tried, err
 }

@@ -37,8 +37,8 @@ func TestLogIsNotWaitedFor(t *testing.T) {
 	out.Close()
 	text := <-got
 	lines := strings.Count(text, "msg=line")
-	if said := fmt.Sprintf(`level=WARN msg="%d log lines were dropped because the log was blocked"`, sinkSize+more+1-lines); !strings.Contains(text, said) || lines < sinkSize {
-		t.Errorf("%d lines were written, and no %s", lines, said)
+	if output := fmt.Sprintf(`level=WARN msg="%d log lines were dropped because the log was blocked"`, sinkSize+more+1-lines); !strings.Contains(text, output) || lines < sinkSize {
+		t.Errorf("%d lines were written, and no %s", lines, output)
 	}
 	if first, _, _ := strings.Cut(text, "\n"); !strings.HasSuffix(first, "n=0") {
 		t.Errorf("the first line is %s", first)

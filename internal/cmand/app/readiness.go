@@ -31,9 +31,9 @@ func startDefinition(p paths, svc conf.Service) (string, error) {
 func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 	return readiness.Node{
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
-		Places: func(svc conf.Service) vmrecord.Places {
+		ImageStorage: func(svc conf.Service) vmrecord.StorageMap {
 			stored, _ := storedRecord(p, svc) // Definition reports the error
-			return stored.Places
+			return stored.Storage
 		},
 		Libvirt: h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {

@@ -108,7 +108,7 @@ func recordContent(r vmrecord.Record) string {
 		parts = append(parts, fmt.Sprintf("snapshots=%d checkpoints=%d", len(r.Snapshots), len(r.Checkpoints)))
 	}
 	for _, d := range r.Disks {
-		if kind := r.Places[d.Source].Kind; kind != "" {
+		if kind := r.Storage[d.Source].Kind; kind != "" {
 			parts = append(parts, d.Target+":"+string(kind))
 		}
 	}

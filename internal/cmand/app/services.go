@@ -22,25 +22,25 @@ func servicesDir(p paths) string { return filepath.Join(p.runDir, "services") }
 
 // openServices returns the resource.Host that runs this node's services. It learns which services are running
 // from their journals, which a reboot removes.
-func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resource.Host, error) {
+func openServices(p paths, vmHost *hypervisor.Host, log *slog.Logger) (*resource.Host, error) {
 	journal, err := resource.OpenJournal(servicesDir(p))
 	if err != nil {
 		return nil, fmt.Errorf("cannot determine which services run on this node: %w", err)
 	}
-	agents := resource.Program{Folder: filepath.Join(servicesDir(p), "agents"), Reset: func(why string) {
+	agents := resource.Program{StateDir: filepath.Join(servicesDir(p), "agents"), Reset: func(why string) {
 		log.Error("rebooting this node", "because", why)
 		log.Error("cannot reboot this node", "err", watchdog.Reboot())
 	}}
 	h := resource.NewHost(func(ctx context.Context, c resource.Call) error {
 		if c.Type == "vm" {
-			return runMachine(ctx, machines, c)
+			return runVM(ctx, vmHost, c)
 		}
 		return agents.Run(ctx, c)
 	}, journal)
 	// The last warning about hung agents is kept, so that the frequent calls of h.Agents do not repeat it.
 	var said atomic.Value
 	h.Agents = func(ctx context.Context) (resource.Agents, error) {
-		known, hung, err := resource.Known(ctx, resource.Folder)
+		known, hung, err := resource.Known(ctx, resource.AgentDir)
 		if text := strings.Join(hung, "; "); err == nil && said.Swap(text) != text && text != "" {
 			log.Warn(text)
 		}
@@ -50,10 +50,10 @@ func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resour
 	return h, nil
 }
 
-// runMachine uses the hypervisor to perform the action of the RHCS vm agent, for a VM inside a service
+// runVM uses the hypervisor to perform the action of the RHCS vm agent, for a VM inside a service
 // (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions").
-func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error {
-	svc, err := machineOf(c)
+func runVM(ctx context.Context, h *hypervisor.Host, c resource.Call) error {
+	svc, err := vmOf(c)
 	if err != nil {
 		return err
 	}
@@ -91,9 +91,9 @@ func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error 
 	return nil
 }
 
-// machineOf converts the attributes of an agent call into a VM, as if they were a <vm> element in
+// vmOf converts the attributes of an agent call into a VM, as if they were a <vm> element in
 // cluster.conf.
-func machineOf(c resource.Call) (conf.Service, error) {
+func vmOf(c resource.Call) (conf.Service, error) {
 	doc := etree.NewDocument()
 	rm := doc.CreateElement("cluster").CreateElement("rm")
 	vm := rm.CreateElement("vm")

@@ -165,7 +165,7 @@ func (s *standIn) observe(ctx context.Context, nodes []corosync.Node) error {
 			return fmt.Errorf("lost the connection to corosync: %w", err)
 		}
 		s.mu.Lock()
-		s.rules.Heard(time.Now(), quorate)
+		s.rules.Received(time.Now(), quorate)
 		s.mu.Unlock()
 		if err := wait.Sleep(ctx, wait.Aligned(timing.Feed)); err != nil {
 			return err

@@ -164,7 +164,7 @@ func (b *beginning) join(ctx context.Context, idle func() bool) (channel, error)
 	}
 	go keepPriority(ctx, b.log)
 	set := ringConfig(b.paths, b.conf, b.me)
-	set.ExpectedByHand = b.expected.read()
+	set.ExpectedOverride = b.expected.read()
 	return startRing(ctx, b.paths, b.conf, corosync.Options{
 		RunDir: b.runDir, StateDir: b.stateDir, Ring: set, Idle: idle, Note: func(text string) { b.log.Warn(text) },
 	}, b.log)
@@ -194,7 +194,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	agents := fencer{devices, n.channel, me.ID, mark, b.boot}
 	o := daemon.Options{
 		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
-		Self:    local.Self{Boot: rand.Text(), Host: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
+		Self:    local.Self{RunID: rand.Text(), BootID: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
 		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Inquirer: inquirer{devices, p, me.ID}, Validate: validator(p, n.host),
 		WatchdogKills: func() []watchdog.Kill { return watchdog.TakeKills(watchdogSocket(p)) },
 		Objections: func(ctx context.Context, next *conf.Document) []string {
@@ -213,7 +213,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 			n.admins.Store(&c.AdminGroup)
 			key.follow(keyFile(p, c))
 			set := running(c)
-			set.ExpectedByHand = expected
+			set.ExpectedOverride = expected
 			// The quorum device is configured last, because it needs the reloaded corosync.
 			return errors.Join(devices.UpgradeKeys(c), b.expected.write(expected), n.watchdog.configure(ctx, c), n.channel.Reload(ctx, set), n.configureDevice(c))
 		},

@@ -165,9 +165,9 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 
 // stateOfRelease is the end of the --version output and names the supported protocol versions, as in "state
 // 6" or "state 6-7". Two releases can run in one cluster if they have a version in common.
-var stateOfRelease = stateWord + replica.Spoken().String()
+var stateOfRelease = statePrefix + replica.Spoken().String()
 
-const stateWord = "state "
+const statePrefix = "state "
 
 // mayFollow returns an error if the next cmand could not take over from this one: either the new cmand
 // could not start, or its release is incompatible with the other nodes. `common` holds the protocol
@@ -188,7 +188,7 @@ func mayFollow(ctx context.Context, p paths, common replica.Versions, log *slog.
 	ctx, cancel := context.WithTimeout(ctx, purposeTime)
 	defer cancel()
 	release, err := versionOf(ctx, installed)
-	_, numbers, _ := strings.Cut(release, stateWord)
+	_, numbers, _ := strings.Cut(release, statePrefix)
 	if next, nerr := replica.ParseVersions(numbers); err != nil || nerr != nil || !next.Meets(common) {
 		return fmt.Errorf("%s is now %q, but the cluster uses protocol version %s: %v", installed, release, common, cmp.Or(err, nerr))
 	}

@@ -44,8 +44,8 @@ func fakeSystemd(t *testing.T, state, jobs string) *net.UnixConn {
 	return conn
 }
 
-// told reads until systemd has been told that.
-func told(t *testing.T, conn *net.UnixConn, what string) {
+// awaitNotification reads until systemd has been told that.
+func awaitNotification(t *testing.T, conn *net.UnixConn, what string) {
 	t.Helper()
 	buf := make([]byte, 4096)
 	_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
@@ -84,10 +84,10 @@ func TestRestartBySystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = cmd.Process.Kill() }()
-	told(t, conn, "STATUS=Joining the cluster")
-	told(t, conn, "READY=1")
-	told(t, conn, "WATCHDOG=1\nSTATUS=Quorate, services here: 0")
-	told(t, conn, "WATCHDOG=1")
+	awaitNotification(t, conn, "STATUS=Joining the cluster")
+	awaitNotification(t, conn, "READY=1")
+	awaitNotification(t, conn, "WATCHDOG=1\nSTATUS=Quorate, services here: 0")
+	awaitNotification(t, conn, "WATCHDOG=1")
 	if out, err := exec.Command("cmand", append(options, "reload")...).CombinedOutput(); err != nil || string(out) != "Version 3 is already active\n" {
 		t.Errorf("reload of the same file: %v, %s", err, out)
 	}

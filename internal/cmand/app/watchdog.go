@@ -40,10 +40,10 @@ type watchdogProcess struct {
 	sending      sync.Mutex // guards `config`, and orders the requests
 	config       watchdog.Config
 
-	mu       sync.Mutex
-	machines []string       // the VMs that were last sent to the process
-	armed    watchdog.Armed // the last response of the process
-	said     bool           // whether the watchdog settings have been logged
+	mu     sync.Mutex
+	vms    []string       // the VMs that were last sent to the process
+	armed  watchdog.Armed // the last response of the process
+	logged bool           // whether the watchdog settings have been logged
 }
 
 func watchdogSocket(p paths) string { return filepath.Join(p.runDir, "watchdog.sock") }
@@ -92,8 +92,8 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 
 // Running returns the PIDs of the running VMs. It also returns an error if the list may be incomplete, or if
 // services may still be running; the error then names those services.
-func (g *watchdogProcess) Running(machines []string) ([]int, error) {
-	pids, err := g.Processes.Running(machines)
+func (g *watchdogProcess) Running(vms []string) ([]int, error) {
+	pids, err := g.Processes.Running(vms)
 	services, serr := watchdog.Services(g.services)
 	if len(services) > 0 {
 		serr = errors.Join(serr, fmt.Errorf("%s may still be running", strings.Join(services, ", ")))
@@ -109,20 +109,20 @@ func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, watchdogTime)
 	defer cancel()
-	machines := daemon.Machines(c)
+	vms := daemon.VMNames(c)
 	armed, err := g.send(ctx, &watchdog.Config{
-		VMs: machines, Services: g.services, Timeout: c.InquorateTimeout, Device: g.device, DeviceTimeout: deviceTime,
+		VMs: vms, Services: g.services, Timeout: c.InquorateTimeout, Device: g.device, DeviceTimeout: deviceTime,
 	})
 	if err != nil {
 		return err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.said || g.armed != armed {
+	if !g.logged || g.armed != armed {
 		g.log.Info("the watchdog process kills the local VMs if this node loses quorum", "inquorate_timeout", c.InquorateTimeout,
 			"device", armed.Device, "device_timeout", armed.DeviceTimeout)
 	}
-	g.machines, g.armed, g.said = machines, armed, true
+	g.vms, g.armed, g.logged = vms, armed, true
 	return nil
 }
 
@@ -144,9 +144,9 @@ func (g *watchdogProcess) idle() bool {
 		return true
 	}
 	g.mu.Lock()
-	machines := g.machines
+	vms := g.vms
 	g.mu.Unlock()
-	pids, err := g.Running(machines)
+	pids, err := g.Running(vms)
 	if err != nil || len(pids) > 0 {
 		g.log.Error("VMs or services may still be running on this node; the watchdog stays armed", "pids", pids, "err", err)
 	}

@@ -154,7 +154,7 @@ func gather[Q, A any](ctx context.Context, within time.Duration, about []Q, ask 
 // findMyself finds this host in the configuration. It keeps retrying while names do not resolve, because they
 // may resolve later and cmand should not be restarted endlessly. It returns any other error.
 func findMyself(ctx context.Context, p paths, c *conf.Config, log *slog.Logger) (*conf.Node, error) {
-	said := ""
+	output := ""
 	for {
 		s, err := thisHost(corosync.KnownAddresses(p.runDir, p.stateDir))
 		var me *conf.Node
@@ -164,9 +164,9 @@ func findMyself(ctx context.Context, p paths, c *conf.Config, log *slog.Logger) 
 		if !errors.As(err, new(unresolvedError)) {
 			return me, err
 		}
-		if text := err.Error(); text != said {
+		if text := err.Error(); text != output {
 			log.Warn("waiting for node names to resolve", "err", err)
-			said = text
+			output = text
 		}
 		if wait.Sleep(ctx, nameAgain) != nil {
 			return nil, context.Cause(ctx)

@@ -29,7 +29,7 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	if !d.query(ctx, func() {
 		by = d.userAtNode(by)
 		if m := d.core.Manager(); m != nil && m.Moving(service) {
-			r, _ := m.Record(service)
+			r, _ := m.Ownership(service)
 			source = r.Owner
 		}
 	}) {
@@ -43,7 +43,7 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 			return errStopping
 		}
 	default:
-		problem = d.askMember(ctx, source, abortTime, func(q *question) aside { return aside{Abort: &abort{*q, service, by}} }).Problem
+		problem = d.askMember(ctx, source, abortTime, func(q *question) unreplicated { return unreplicated{Abort: &abort{*q, service, by}} }).Problem
 	}
 	if problem != "" {
 		return &wire.Refusal{Code: wire.Invalid, Message: problem}

@@ -30,7 +30,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.changed()
 	case *local.Task:
 		switch e.Action.(type) {
-		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords, rgmanager.Inquire:
+		case local.Poll, local.CheckReachable, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords, rgmanager.Inquire:
 			// These tasks are too frequent to log.
 		default:
 			if !rgmanager.Quiet(e.Action) {
@@ -76,8 +76,8 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 				d.log.Error("cannot leave the cluster membership", "err", err)
 			}
 		})
-	case local.Aside:
-		d.heard(ctx, e)
+	case local.Unreplicated:
+		d.receiveUnreplicated(ctx, e)
 	case local.Log:
 		d.log.Log(ctx, slog.Level(e.Level), e.Text, e.Args...)
 	case local.Exit:
@@ -128,7 +128,7 @@ func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 			if err := d.o.Disk.Activate(d.o.Config, []byte(a.Text)); err != nil {
 				return err
 			}
-			if err := d.remember(func(r *Record) { r.Version = a.Version }); err != nil {
+			if err := d.remember(func(r *StoredClaim) { r.Version = a.Version }); err != nil {
 				d.log.Warn("cannot remove the pending-edit marker; the next start may treat cluster.conf as an unactivated edit", "err", err)
 			}
 			return nil

@@ -12,8 +12,8 @@ import (
 	"fangnetz/internal/testing/daemontest"
 )
 
-// told is a node's history of a service, in short.
-func told(t *testing.T, c *daemontest.Cluster, id cluster.NodeID, service string) []string {
+// historyOf is a node's history of a service, in short.
+func historyOf(t *testing.T, c *daemontest.Cluster, id cluster.NodeID, service string) []string {
 	t.Helper()
 	entries, err := c.Node(id).History(t.Context(), service)
 	if err != nil {
@@ -39,7 +39,7 @@ func TestHistoryIsTheSameOnAllNodesAndOutlivesCmand(t *testing.T) {
 		c.Pass(20 * time.Second)
 		last := ""
 		for id := cluster.NodeID(1); id <= 3; id++ {
-			got := fmt.Sprint(told(t, c, id, "vm:a"))
+			got := fmt.Sprint(historyOf(t, c, id, "vm:a"))
 			if last != "" && got != last {
 				t.Errorf("node %d tells %s, another node %s", id, got, last)
 			}
@@ -54,7 +54,7 @@ func TestHistoryIsTheSameOnAllNodesAndOutlivesCmand(t *testing.T) {
 
 func TestDryRunChangesNothing(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
-		before := fmt.Sprint(told(t, c, 2, ""))
+		before := fmt.Sprint(historyOf(t, c, 2, ""))
 		answer := act(t, c, 2, wire.Action{Verb: cluster.Relocate, Service: "vm:a", Target: 3, DryRun: true}, cluster.Success)
 		if answer.Owner != 3 || answer.DryRun == nil || len(answer.DryRun.Steps) < 2 || len(answer.DryRun.Candidates) != 3 {
 			t.Errorf("the answer is %+v, %+v", answer, answer.DryRun)
@@ -63,7 +63,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 		act(t, c, 2, wire.Action{Verb: cluster.Drain, Target: 1, DryRun: true}, cluster.Success)
 		c.Pass(time.Minute)
 		runs(t, c, "a", 1)
-		if after := fmt.Sprint(told(t, c, 2, "")); after != before {
+		if after := fmt.Sprint(historyOf(t, c, 2, "")); after != before {
 			t.Errorf("the history goes on: %s, before %s", after, before)
 		}
 	})

@@ -48,7 +48,7 @@ func LastConfig(stateDir string) []byte {
 	}
 	last := entries[len(entries)-1].Version
 	// The log is discarded here, because the function New already logs a damaged claim.json.
-	if r, _ := readRecord(Options{StateDir: stateDir, Log: slog.New(slog.DiscardHandler)}); last < r.Version {
+	if r, _ := readClaim(Options{StateDir: stateDir, Log: slog.New(slog.DiscardHandler)}); last < r.Version {
 		return nil // a later version became active but was not saved here; cluster.conf has it
 	}
 	text, _ := os.ReadFile(configFile(stateDir, fileOf(last))) // nil if the file is missing

@@ -108,9 +108,9 @@ type Watchdog interface {
 	Feed()
 	// Running returns the PIDs of the named VMs, without depending on libvirt. After an error the list may
 	// be incomplete.
-	Running(machines []string) ([]int, error)
+	Running(vms []string) ([]int, error)
 	// Kill kills the named VMs, and returns the PIDs that it killed.
-	Kill(machines []string) ([]int, error)
+	Kill(vms []string) ([]int, error)
 }
 
 // Options holds the paths and drivers of a Daemon.
@@ -230,19 +230,19 @@ type reply = rgmanager.Reply
 // New returns a daemon that starts from the text of cluster.conf.
 func New(o Options, config string) *Daemon {
 	self := o.Channel.Local()
-	past, recorded := readRecord(o)
+	past, recorded := readClaim(o)
 	var older string
 	codec := replica.NewSmallCodec()
-	o.Self.Node, o.Self.Unclean, o.Self.Left = self, past.Unclean(o.Self.Host), past.Clean
+	o.Self.Node, o.Self.Unclean, o.Self.Left = self, past.Unclean(o.Self.BootID), past.Clean
 	if o.Self.Epochs, older = past.Claim(codec.Conf(config)); older != "" {
 		o.Log.Warn(older)
 	}
 	o.Self.Intent = readIntent(o, codec.Conf(config))
-	o.Self.InForce = past.InForce(codec.Conf(config))
+	o.Self.ConfigActive = past.WasActive(codec.Conf(config))
 	if past.Latest() > 0 {
 		o.Log.Info("last quorate membership of this node", "cluster", past.Cluster, "epoch", past.Epoch, "version", past.Version, "members", past.Members)
 	}
-	l := &link{self: self, boot: o.Self.Boot, log: o.Log, asks: make(chan func() []local.Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
+	l := &link{self: self, runID: o.Self.RunID, log: o.Log, asks: make(chan func() []local.Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
 		link: l, o: o, since: time.Now(), leave: make(chan bool, 1), resized: make(chan struct{}, 1), entered: joinTimes{},
@@ -259,7 +259,7 @@ func New(o Options, config string) *Daemon {
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
-	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, record: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
+	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
@@ -310,7 +310,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.files.Go(func() { d.begun(inner) })
 	d.files.Go(func() { d.history.keep(inner) })
 	d.wg.Go(func() { d.feed(inner) })
-	d.wg.Go(func() { d.recordWatchdogKills(inner) })
+	d.wg.Go(func() { d.reportWatchdogKills(inner) })
 	d.wg.Go(func() { d.watchRing(inner) })
 	d.wg.Go(func() { d.mindKeys(inner) })
 	d.wg.Go(func() { d.monitorDevice(inner) })

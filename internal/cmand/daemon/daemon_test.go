@@ -225,14 +225,14 @@ func TestSilentHypervisorIsNotADeadMachine(t *testing.T) {
 	})
 }
 
-// lockedMachine is a libvirtd that holds machine "a" locked: a list of all waits for it, as does
+// lockedVM is a libvirtd that holds machine "a" locked: a list of all waits for it, as does
 // what is asked about it.
-type lockedMachine struct {
+type lockedVM struct {
 	daemon.Hypervisor
 	on *atomic.Bool
 }
 
-func (h lockedMachine) List(ctx context.Context) ([]cluster.VM, error) {
+func (h lockedVM) List(ctx context.Context) ([]cluster.VM, error) {
 	if h.on.Load() {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -240,7 +240,7 @@ func (h lockedMachine) List(ctx context.Context) ([]cluster.VM, error) {
 	return h.Hypervisor.List(ctx)
 }
 
-func (h lockedMachine) VM(ctx context.Context, name string) (cluster.VM, bool, error) {
+func (h lockedVM) VM(ctx context.Context, name string) (cluster.VM, bool, error) {
 	if h.on.Load() && name == "a" {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -250,7 +250,7 @@ func (h lockedMachine) VM(ctx context.Context, name string) (cluster.VM, bool, e
 	return h.Hypervisor.VM(ctx, name)
 }
 
-func (h lockedMachine) Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
+func (h lockedVM) Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
 	if h.on.Load() && svc.Name == "a" {
 		return cluster.Health{}, context.DeadlineExceeded
 	}
@@ -262,7 +262,7 @@ func TestOneMachineCannotBeTold(t *testing.T) {
 	var locked atomic.Bool
 	adjust := func(id cluster.NodeID, o *daemon.Options) {
 		if id == 1 {
-			o.Hypervisor = lockedMachine{o.Hypervisor, &locked}
+			o.Hypervisor = lockedVM{o.Hypervisor, &locked}
 		}
 	}
 	bubbleWith(t, 2, 1, adjust, func(t *testing.T, c *daemontest.Cluster) {

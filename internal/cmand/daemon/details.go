@@ -56,7 +56,7 @@ func (o *observer) Addresses(ctx context.Context, service string) (cluster.VMAdd
 	default:
 		ctx, cancel := context.WithTimeoutCause(ctx, observeTime+time.Second, errLate)
 		defer cancel()
-		a = o.askMember(ctx, owner, observeTime, func(q *question) aside { return aside{Addresses: &vmQuestion{*q, service}} })
+		a = o.askMember(ctx, owner, observeTime, func(q *question) unreplicated { return unreplicated{Addresses: &vmQuestion{*q, service}} })
 	}
 	if a.Problem != "" {
 		return nil, &wire.Refusal{Code: wire.Invalid, Message: fmt.Sprintf("cannot read the addresses of %s: %s", service, a.Problem)}
@@ -70,7 +70,7 @@ func (o *observer) Addresses(ctx context.Context, service string) (cluster.VMAdd
 func (o *observer) answerAddresses(ctx context.Context, q vmQuestion) {
 	a := o.readAddresses(ctx, q.Service)
 	a.ID = q.ID
-	o.broadcastAside(ctx, aside{Answer: &a})
+	o.broadcastUnreplicated(ctx, unreplicated{Answer: &a})
 }
 
 func (o *observer) readAddresses(ctx context.Context, service string) answer {
@@ -91,7 +91,7 @@ var errNoHypervisor = errors.New("the node has no hypervisor")
 func (l *link) vmOwner(ctx context.Context, service string) (owner cluster.NodeID, err error) {
 	if !l.query(ctx, func() {
 		if m := l.core.Manager(); m != nil && strings.HasPrefix(service, "vm:") {
-			r, _ := m.Record(service)
+			r, _ := m.Ownership(service)
 			owner = r.Owner
 		}
 	}) {

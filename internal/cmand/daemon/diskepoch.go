@@ -13,9 +13,9 @@ import (
 // number of a quorum), from which a node learns whether its stored state is current.
 type EpochStore interface {
 	// Epoch returns the latest stamp that any node has stored.
-	Epoch(ctx context.Context) (cluster.Stamp, error)
+	Epoch(ctx context.Context) (cluster.EpochStamp, error)
 	// StoreEpoch writes this node's stamp. If that fails, the next disk heartbeat writes it.
-	StoreEpoch(ctx context.Context, stamp cluster.Stamp) error
+	StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) error
 }
 
 // epochTimeout bounds one call of an EpochStore.
@@ -47,7 +47,7 @@ func (x *Executor) StoreDiskEpoch(ctx context.Context, a local.Persist) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
 	defer cancel()
-	if err := x.EpochStore.StoreEpoch(ctx, a.Stamp()); err != nil {
+	if err := x.EpochStore.StoreEpoch(ctx, a.EpochStamp()); err != nil {
 		x.Warn("cannot write the epoch to the quorum disk yet", "err", err)
 	}
 }

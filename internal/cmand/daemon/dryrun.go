@@ -87,7 +87,7 @@ func addQuestions(questions map[cluster.NodeID]health.Question, m *rgmanager.Man
 				q.Services = append(q.Services, service)
 			}
 			mayMigrate := a.Verb == cluster.Migrate || a.Verb.Info().Scope != cluster.ServiceScope
-			if r, _ := m.Record(service); r.Owner == id && mayMigrate {
+			if r, _ := m.Ownership(service); r.Owner == id && mayMigrate {
 				q.MigrateTo[service] = targets
 			}
 		}
@@ -102,7 +102,7 @@ func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
 		case cluster.Disable, cluster.Stop, cluster.Freeze, cluster.Lock, cluster.MaintenanceOn:
 			return false
 		case cluster.Drain:
-			r, _ := m.Record(service)
+			r, _ := m.Ownership(service)
 			return r.Owner == a.Target || a.Target == 0
 		}
 		return a.Verb.Info().Scope != cluster.ServiceScope || service == a.Service

@@ -56,7 +56,7 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 			answers[i].Problem = "the node is not a member"
 		default:
 			wg.Go(func() {
-				answers[i] = e.askMember(ctx, n.ID, examineTime, func(q *question) aside { return aside{Examine: q} })
+				answers[i] = e.askMember(ctx, n.ID, examineTime, func(q *question) unreplicated { return unreplicated{Examine: q} })
 			})
 		}
 	}
@@ -82,7 +82,7 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 func (e *examiner) examineFor(ctx context.Context, q question) {
 	a := e.examine(ctx)
 	a.ID = q.ID
-	e.broadcastAside(ctx, aside{Answer: &a})
+	e.broadcastUnreplicated(ctx, unreplicated{Answer: &a})
 }
 
 // examine runs the checks on this node. It refuses while an earlier run is in progress.

@@ -47,8 +47,8 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	switch a := t.Action.(type) {
 	case rgmanager.Probe:
 		return x.probe(ctx, a, t)
-	case local.Look:
-		return x.look(ctx, a, t.Conf)
+	case local.Poll:
+		return x.poll(ctx, a, t.Conf)
 	case local.Check:
 		return x.check(ctx, a, t)
 	case rgmanager.Find:
@@ -95,8 +95,8 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 		return x.powerOn(ctx, a, t.Conf)
 	case local.ReadDiskEpoch:
 		return x.readDiskEpoch(ctx, a)
-	case local.Listen:
-		return x.listen(ctx, a)
+	case local.CheckReachable:
+		return x.checkReachable(ctx, a)
 	case rgmanager.Unfence:
 		return x.unfence(ctx, a, t.Conf)
 	case local.Compute:
@@ -125,29 +125,29 @@ func ended(err error, service, operation string) rgmanager.Done {
 	return ev
 }
 
-// machines returns the VMs that the local libvirt knows, by name. If the configuration has no VMs, libvirt
+// listVMs returns the VMs that the local libvirt knows, by name. If the configuration has no VMs, libvirt
 // is not asked and need not run. After an error the map holds only the VMs whose state libvirt did report,
 // including undefined ones. Any other VM may be running.
-func (x *Executor) machines(ctx context.Context, c *conf.Config) (map[string]cluster.VM, error) {
+func (x *Executor) listVMs(ctx context.Context, c *conf.Config) (map[string]cluster.VM, error) {
 	if !slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM != nil }) {
 		return nil, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, findTime/2)
 	defer cancel()
 	list, err := x.Hypervisor.List(limited)
-	machines := map[string]cluster.VM{}
+	vms := map[string]cluster.VM{}
 	for _, m := range list {
-		machines[m.Name] = m
+		vms[m.Name] = m
 	}
 	if err != nil {
 		// Query the VMs individually, because a single VM with a hung disk blocks the whole listing.
-		_ = x.askEach(ctx, c.Services, machines) // err already reports that the map may be incomplete
+		_ = x.askEach(ctx, c.Services, vms) // err already reports that the map may be incomplete
 	}
-	return machines, err
+	return vms, err
 }
 
 // askEach queries each VM by name, and adds each VM for which libvirt answers to the map machines.
-func (x *Executor) askEach(ctx context.Context, services []conf.Service, machines map[string]cluster.VM) error {
+func (x *Executor) askEach(ctx context.Context, services []conf.Service, vms map[string]cluster.VM) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	errs := make([]error, len(services))
@@ -160,7 +160,7 @@ func (x *Executor) askEach(ctx context.Context, services []conf.Service, machine
 			mu.Lock()
 			defer mu.Unlock()
 			if errs[i] = err; err == nil {
-				machines[svc.Name] = m
+				vms[svc.Name] = m
 			}
 		})
 	}
@@ -168,25 +168,25 @@ func (x *Executor) askEach(ctx context.Context, services []conf.Service, machine
 	return cmp.Or(errs...)
 }
 
-// fewSought is the maximum number of services that a Find queries by name instead of listing all VMs. Each
+// maxQueriesByName is the maximum number of services that a Find queries by name instead of listing all VMs. Each
 // such query needs its own connection to libvirtd.
-const fewSought = 4
+const maxQueriesByName = 4
 
-// soughtMachines is like Executor.machines, but avoids a full listing if the Find asks for only a few
+// queriedVMs is like Executor.listVMs, but avoids a full listing if the Find asks for only a few
 // services. Every start has its own Find, and a listing makes several calls for each VM of the node and waits
 // for those that are starting.
-func (x *Executor) soughtMachines(ctx context.Context, a rgmanager.Find, c *conf.Config) (map[string]cluster.VM, error) {
-	if len(a.Services) > fewSought {
-		return x.machines(ctx, c)
+func (x *Executor) queriedVMs(ctx context.Context, a rgmanager.Find, c *conf.Config) (map[string]cluster.VM, error) {
+	if len(a.Services) > maxQueriesByName {
+		return x.listVMs(ctx, c)
 	}
-	var sought []conf.Service
+	var queried []conf.Service
 	for _, q := range a.Services {
 		if svc := c.Service(q.Service); svc != nil {
-			sought = append(sought, *svc)
+			queried = append(queried, *svc)
 		}
 	}
-	machines := map[string]cluster.VM{}
-	return machines, x.askEach(ctx, sought, machines)
+	vms := map[string]cluster.VM{}
+	return vms, x.askEach(ctx, queried, vms)
 }
 
 // services returns the full names of the <service>s that may have resources running on this node.
@@ -198,7 +198,7 @@ func (x *Executor) services() []string {
 }
 
 // isResourceGroup reports whether a Find asks for a <service> rather than a <vm>.
-func isResourceGroup(q rgmanager.Sought) bool { return !strings.HasPrefix(q.Service, "vm:") }
+func isResourceGroup(q rgmanager.FindQuery) bool { return !strings.HasPrefix(q.Service, "vm:") }
 
 // probe reports which services run on this node. It returns nil if it cannot tell.
 func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) rgmanager.Event {
@@ -213,9 +213,9 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 			return nil
 		}
 	}
-	machines, untold := x.machines(ctx, t.Conf)
-	err := untold
-	if len(machines) > 0 && errors.Is(err, context.DeadlineExceeded) {
+	vms, reportErr := x.listVMs(ctx, t.Conf)
+	err := reportErr
+	if len(vms) > 0 && errors.Is(err, context.DeadlineExceeded) {
 		err = nil // libvirt answers, except for a VM whose disk hangs
 	}
 	if err != nil {
@@ -231,16 +231,16 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 		if svc.VM == nil {
 			continue
 		}
-		m, told := machines[svc.Name]
-		if untold != nil && !told {
-			x.Warn("libvirt cannot report the state of a VM; assuming that it runs on this node", "service", svc.FullName(), "err", untold)
+		m, reported := vms[svc.Name]
+		if reportErr != nil && !reported {
+			x.Warn("libvirt cannot report the state of a VM; assuming that it runs on this node", "service", svc.FullName(), "err", reportErr)
 			m.Running = true
 		}
 		if m.Running {
 			ev.Running = append(ev.Running, svc.FullName())
 		}
 	}
-	for name, m := range machines {
+	for name, m := range vms {
 		svc := conf.Service{Type: "vm", Name: name, VM: &conf.VM{}}
 		if m.Running && t.Conf.Service(svc.FullName()) == nil && x.keeper(t.Conf).Definition(&svc) != "" {
 			// The VM is not in cluster.conf, but its stored definition shows that the cluster once managed
@@ -253,17 +253,17 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	return ev
 }
 
-// look lists the running <service>s, and reads the state of the VM a.Machine, or of all VMs if that is empty.
-func (x *Executor) look(ctx context.Context, a local.Look, c *conf.Config) rgmanager.Event {
-	seen := local.Looked{Services: x.services()}
-	if a.Machine == "" {
-		seen.Machines, seen.Err = x.machines(ctx, c)
+// poll lists the running <service>s, and reads the state of the VM a.Machine, or of all VMs if that is empty.
+func (x *Executor) poll(ctx context.Context, a local.Poll, c *conf.Config) rgmanager.Event {
+	seen := local.Polled{Services: x.services()}
+	if a.VM == "" {
+		seen.VMs, seen.Err = x.listVMs(ctx, c)
 		return seen
 	}
-	m, found, err := x.Hypervisor.VM(ctx, a.Machine)
-	seen.Machines, seen.Err = map[string]cluster.VM{}, err
+	m, found, err := x.Hypervisor.VM(ctx, a.VM)
+	seen.VMs, seen.Err = map[string]cluster.VM{}, err
 	if found {
-		seen.Machines[a.Machine] = m
+		seen.VMs[a.VM] = m
 	}
 	return seen
 }
@@ -277,13 +277,13 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
-	machines, err := x.soughtMachines(ctx, a, c)
+	vms, err := x.queriedVMs(ctx, a, c)
 	var ev rgmanager.Found
 	ev.Measurement = x.measureForStart(ctx, c, func(service string) bool {
-		return slices.ContainsFunc(a.Services, func(q rgmanager.Sought) bool { return q.Service == service })
+		return slices.ContainsFunc(a.Services, func(q rgmanager.FindQuery) bool { return q.Service == service })
 	})
 	for _, q := range a.Services {
-		seen := rgmanager.Sighting{Op: q.Op}
+		seen := rgmanager.FindResult{Op: q.Op}
 		switch svc := c.Service(q.Service); {
 		case svc == nil:
 		case svc.VM == nil && unsettled != nil:
@@ -295,8 +295,8 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 				}
 			}
 		default:
-			m, told := machines[svc.Name]
-			if err != nil && !told {
+			m, reported := vms[svc.Name]
+			if err != nil && !reported {
 				seen.Error = err.Error()
 				break
 			}
@@ -359,8 +359,8 @@ func (x *Executor) awaitVMs(ctx context.Context, c *conf.Config) {
 	ctx, cancel := context.WithTimeout(ctx, min(x.vmLead, c.InquorateTimeout/10))
 	defer cancel()
 	for ctx.Err() == nil {
-		machines, _ := x.machines(ctx, c) // without libvirtd there is nothing to wait for
-		if !slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM != nil && machines[s.Name].Running }) {
+		vms, _ := x.listVMs(ctx, c) // without libvirtd there is nothing to wait for
+		if !slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM != nil && vms[s.Name].Running }) {
 			return
 		}
 		time.Sleep(100 * time.Millisecond)

@@ -36,8 +36,8 @@ type FenceRunner interface {
 // fenceCommands serves fence_node, fence_check and fence_ack_manual.
 type fenceCommands struct {
 	*link
-	runner     FenceRunner // if nil, fence_node and fence_check are refused
-	rehearsing atomic.Bool // whether fence_check is querying the devices from this node
+	runner          FenceRunner // if nil, fence_node and fence_check are refused
+	checkingDevices atomic.Bool // whether fence_check is querying the devices from this node
 }
 
 // errNoRunner refuses a request for which this daemon has no driver.
@@ -72,7 +72,7 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	switch q.Action {
 	case wire.FenceOn:
 		if a = r.unfence(ctx); a.Result == wire.FenceSuccess && !q.Unreported {
-			f.tellUnfenced(ctx, node, by)
+			f.reportUnfenced(ctx, node, by)
 		}
 	case wire.FenceStatus:
 		a = r.status(ctx, q.Method)
@@ -84,7 +84,7 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	}
 	f.log.Info(fmt.Sprintf("%s %s %s", q.Action, node.Name, a.Result))
 	if q.Action == wire.FenceOff && a.Result == wire.FenceSuccess && !q.Unreported {
-		err := f.tellFenced(ctx, node, by, method, incarnation)
+		err := f.reportFenced(ctx, node, by, method, incarnation)
 		if a.Reported = err == nil; !a.Reported {
 			f.log.Info("the cluster did not accept the result of this manual fencing", "node", node.Name, "why", err)
 			a.Problem = err.Error()
@@ -119,18 +119,18 @@ func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster
 	}
 }
 
-// toldTime is how long fence_node waits for the cluster's reply. After a node is lost, corosync delivers
+// fenceReportTimeout is how long fence_node waits for the cluster's reply. After a node is lost, corosync delivers
 // nothing until it has detected the loss.
-const toldTime = 2 * time.Minute
+const fenceReportTimeout = 2 * time.Minute
 
-// tellFenced reports to the cluster that an agent has succeeded. The cluster accepts the report once the
+// reportFenced reports to the cluster that an agent has succeeded. The cluster accepts the report once the
 // node is offline, and does not fence the node again. `incarnation` identifies the run of the node's cmand
 // before the agent ran.
-func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, toldTime, errLate)
+func (f *fenceCommands) reportFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, fenceReportTimeout, errLate)
 	defer cancel()
 	r, err := f.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Fenced{Victim: node.ID, At: now(), ByHand: &rgmanager.ByHand{ID: id, From: f.self, By: f.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
+		return rgmanager.Fenced{Victim: node.ID, At: now(), FenceNode: &rgmanager.ManualFence{ID: id, From: f.self, By: f.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
 	})
 	switch {
 	case err == nil && r.Result == cluster.Failure && r.Problem != "":
@@ -146,8 +146,8 @@ type doubt string
 
 func (d doubt) Error() string { return string(d) }
 
-// tellUnfenced tells the cluster that a node may use its storage again.
-func (f *fenceCommands) tellUnfenced(ctx context.Context, node conf.Node, by string) {
+// reportUnfenced tells the cluster that a node may use its storage again.
+func (f *fenceCommands) reportUnfenced(ctx context.Context, node conf.Node, by string) {
 	f.runOnLoop(ctx, func() []local.Effect {
 		return f.core.Unfenced(time.Now(), node.ID, f.userAtNode(by)+byFenceNode)
 	})

@@ -19,32 +19,32 @@ import (
 // agents is a fake of all fence devices: what they say, by name. "hang" does
 // not even listen to its context.
 type agents struct {
-	mu    sync.Mutex
-	say   map[string]string // ok, on, off, hang; anything else is an error
-	under map[string]int    // runs of a device under way
-	twice bool              // a device was asked twice at once
+	mu      sync.Mutex
+	results map[string]string // ok, on, off, hang; anything else is an error
+	under   map[string]int    // runs of a device under way
+	twice   bool              // a device was asked twice at once
 }
 
 func (a *agents) run(device string) string {
 	a.mu.Lock()
 	a.twice = a.twice || a.under[device] > 0
 	a.under[device]++
-	said := a.say[device]
+	output := a.results[device]
 	a.mu.Unlock()
-	if said == "hang" {
+	if output == "hang" {
 		time.Sleep(time.Hour)
 	}
 	time.Sleep(time.Second)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.under[device]--
-	return said
+	return output
 }
 
-func (a *agents) says(say map[string]string) {
+func (a *agents) setResults(results map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.say = say
+	a.results = results
 }
 
 // runner is one node's way to the agents.
@@ -53,9 +53,9 @@ type runner struct{ *agents }
 func (r runner) devices(devices []conf.Device, all bool) (tried []cluster.Attempt, err error) {
 	for _, d := range devices {
 		t := cluster.Attempt{Device: d.Name, Agent: "fence_x"}
-		if said := r.run(d.Name); said != "ok" && said != "on" && said != "off" {
-			t.Error = said
-			err = errors.New(said)
+		if output := r.run(d.Name); output != "ok" && output != "on" && output != "off" {
+			t.Error = output
+			err = errors.New(output)
 		}
 		tried = append(tried, t)
 		if err != nil && !all {
@@ -67,7 +67,7 @@ func (r runner) devices(devices []conf.Device, all bool) (tried []cluster.Attemp
 
 func (r runner) Method(_ context.Context, c *conf.Config, node cluster.NodeID, index int, _ time.Duration) ([]cluster.Attempt, error) {
 	devices := c.NodeByID(node).Fence[index].Devices
-	if r.say[devices[0].Name] == "unheard" { // and so the method is not begun
+	if r.results[devices[0].Name] == "unheard" { // and so the method is not begun
 		return []cluster.Attempt{{Device: devices[1].Name, Error: "a fault"}}, errors.New("a fault")
 	}
 	return r.devices(devices, false)
@@ -81,7 +81,7 @@ func (r runner) Status(_ context.Context, c *conf.Config, node cluster.NodeID, m
 	tried, err := r.devices(c.NodeByID(node).Fence[method].Devices, true)
 	var states []cluster.DeviceState
 	for _, t := range tried {
-		states = append(states, cluster.DeviceState{Attempt: t, On: r.say[t.Device] == "on"})
+		states = append(states, cluster.DeviceState{Attempt: t, On: r.results[t.Device] == "on"})
 	}
 	return states, err
 }
@@ -126,9 +126,9 @@ func short(a wire.FenceAnswer) string {
 // (docs/dev/rhcs/cman.md, "fence_node")
 func TestFenceNode(t *testing.T) {
 	for name, c := range map[string]struct {
-		q    wire.FenceRequest
-		say  map[string]string
-		want string
+		q       wire.FenceRequest
+		results map[string]string
+		want    string
 	}{
 		"the first method does": {wire.FenceRequest{Node: "NODE2", Action: wire.FenceOff, Unreported: true}, map[string]string{"bmc2": "ok", "pdu": "ok"},
 			"node2 success, 0.0 fence_x success, 0.1 fence_pdu success"},
@@ -149,7 +149,7 @@ func TestFenceNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withAgents(t, func(t *testing.T, cl *daemontest.Cluster, a *agents) {
-				a.says(c.say)
+				a.setResults(c.results)
 				answer, err := cl.Node(1).Fence(t.Context(), c.q)
 				if got := short(answer); got != c.want || err != nil {
 					t.Errorf("%s, %v; want\n%s", got, err, c.want)
@@ -162,7 +162,7 @@ func TestFenceNode(t *testing.T) {
 // What is wrong with a method is told at the device that it is about.
 func TestFenceNodeFaultOfALaterDevice(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
-		a.says(map[string]string{"bmc2": "unheard", "san": "no"})
+		a.setResults(map[string]string{"bmc2": "unheard", "san": "no"})
 		answer, err := c.Node(1).Fence(t.Context(), wire.FenceRequest{Node: "node2", Action: wire.FenceOff})
 		const want = "node2 failed, 0.1 fence_pdu error from agent (a fault), 1.0 fence_san error from agent (no)"
 		if got := short(answer); got != want || err != nil {
@@ -173,7 +173,7 @@ func TestFenceNodeFaultOfALaterDevice(t *testing.T) {
 
 func TestFenceNodeKeepsSecrets(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
-		a.says(map[string]string{"bmc2": "ok", "pdu": "no", "san": "ok"})
+		a.setResults(map[string]string{"bmc2": "ok", "pdu": "no", "san": "ok"})
 		answer, err := c.Node(1).Fence(t.Context(), wire.FenceRequest{Node: "node2", Action: wire.FenceOff})
 		if err != nil {
 			t.Fatal(err)
@@ -191,7 +191,7 @@ func TestFenceNodeKeepsSecrets(t *testing.T) {
 
 func TestTheClusterIsToldOfAFencing(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
-		a.says(map[string]string{"bmc1": "ok", "bmc2": "ok", "pdu": "ok"})
+		a.setResults(map[string]string{"bmc1": "ok", "bmc2": "ok", "pdu": "ok"})
 		q := wire.FenceRequest{Node: "node1", Action: wire.FenceOff}
 		if answer, err := c.Node(2).Fence(t.Context(), q); err != nil || answer.Result != wire.FenceFailed || !answer.Reported || !strings.Contains(answer.Problem, "node1 is still a member") {
 			t.Errorf("the agent lied: %+v, %v; want the cluster told, and a failure", answer, err)
@@ -215,7 +215,7 @@ func TestTheClusterIsToldOfAFencing(t *testing.T) {
 		if ids, _ := c.World.Running("a"); len(ids) != 1 {
 			t.Errorf("the machine runs on %v", ids)
 		}
-		if got := strings.Join(told(t, c, 3, ""), "\n"); !strings.Contains(got, `fence 2-1 Success by "unknown@node2 (fence_node)"`) {
+		if got := strings.Join(historyOf(t, c, 3, ""), "\n"); !strings.Contains(got, `fence 2-1 Success by "unknown@node2 (fence_node)"`) {
 			t.Errorf("the history has\n%s", got)
 		}
 	})
@@ -223,7 +223,7 @@ func TestTheClusterIsToldOfAFencing(t *testing.T) {
 
 func TestFenceNodeThatHangsIsLeftAlone(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
-		a.says(map[string]string{"bmc1": "hang"})
+		a.setResults(map[string]string{"bmc1": "hang"})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		began := time.Now()
@@ -240,7 +240,7 @@ func TestFenceNodeThatHangsIsLeftAlone(t *testing.T) {
 func TestFenceNodeRefusals(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
 		_, err := c.Node(1).Fence(t.Context(), wire.FenceRequest{Node: "node2", Action: wire.FenceOff})
-		_, err2 := c.Node(1).Rehearse(t.Context(), wire.Rehearsal{})
+		_, err2 := c.Node(1).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{})
 		if unsupported := (&wire.Refusal{Code: wire.Unsupported}); !errors.Is(err, unsupported) || !errors.Is(err2, unsupported) {
 			t.Errorf("%v, %v; want unsupported", err, err2)
 		}
@@ -251,7 +251,7 @@ func TestFenceNodeRefusals(t *testing.T) {
 }
 
 // seen is a rehearsal in lines.
-func seen(a wire.RehearsalAnswer) string {
+func seen(a wire.FenceDeviceCheckAnswer) string {
 	var lines []string
 	for _, r := range a.Runs {
 		line := fmt.Sprintf("%s from %s %d.%d %s", r.Node, r.From, r.Method, r.Device, r.Result)
@@ -273,12 +273,12 @@ func fromNode(name string) string {
 
 func TestRehearsal(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
-		a.says(map[string]string{"bmc1": "on", "bmc2": "on", "pdu": "bad plug", "san": "off"})
-		answer, err := c.Node(2).Rehearse(t.Context(), wire.Rehearsal{})
+		a.setResults(map[string]string{"bmc1": "on", "bmc2": "on", "pdu": "bad plug", "san": "off"})
+		answer, err := c.Node(2).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{})
 		if got := seen(answer); got != fromNode("node2") || err != nil {
 			t.Errorf("from here: %v\n%s", err, got)
 		}
-		answer, err = c.Node(2).Rehearse(t.Context(), wire.Rehearsal{All: true})
+		answer, err = c.Node(2).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{All: true})
 		if got, want := seen(answer), fromNode("node1")+"\n"+fromNode("node2")+"\n"+fromNode("node3"); got != want || err != nil {
 			t.Errorf("from all: %v\n%s", err, got)
 		}
@@ -295,17 +295,17 @@ func TestRehearsal(t *testing.T) {
 
 func TestRehearsalEndsInTime(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
-		a.says(map[string]string{"bmc1": "hang", "bmc2": "on", "pdu": "on", "san": "on"})
+		a.setResults(map[string]string{"bmc1": "hang", "bmc2": "on", "pdu": "on", "san": "on"})
 		c.Kill(3)
 		c.Pass(2 * time.Second)
 		done := make(chan string)
 		began := time.Now()
 		go func() {
-			answer, err := c.Node(1).Rehearse(t.Context(), wire.Rehearsal{All: true})
+			answer, err := c.Node(1).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{All: true})
 			done <- fmt.Sprintln(seen(answer), err)
 		}()
 		c.Pass(time.Second)
-		if _, err := c.Node(1).Rehearse(t.Context(), wire.Rehearsal{}); !errors.Is(err, &wire.Refusal{Code: wire.Busy}) {
+		if _, err := c.Node(1).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{}); !errors.Is(err, &wire.Refusal{Code: wire.Busy}) {
 			t.Errorf("two at once: %v; want busy", err)
 		}
 		got := <-done
@@ -324,10 +324,10 @@ func TestRehearsalEndsInTime(t *testing.T) {
 
 func TestRehearsalOfOneWhoGoes(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
-		a.says(map[string]string{"bmc1": "on", "bmc2": "on", "pdu": "on", "san": "hang"})
+		a.setResults(map[string]string{"bmc1": "on", "bmc2": "on", "pdu": "on", "san": "hang"})
 		done := make(chan string)
 		go func() {
-			answer, err := c.Node(1).Rehearse(t.Context(), wire.Rehearsal{All: true})
+			answer, err := c.Node(1).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{All: true})
 			done <- fmt.Sprintln(seen(answer), err)
 		}()
 		c.Pass(7 * time.Minute) // node 2's turn

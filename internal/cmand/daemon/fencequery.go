@@ -69,7 +69,7 @@ func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
 		m := f.core.Manager()
 		st := m.Status(f.self)
 		v = health.FenceView{Conf: m.Conf(), Cluster: st.Cluster, Members: f.core.View().Members}
-		v.Quiet = st.Quorate && len(st.Fencing) == 0 && st.Manager.Maintenance == "" && !f.rehearsing.Load()
+		v.Quiet = st.Quorate && len(st.Fencing) == 0 && st.Manager.Maintenance == "" && !f.checkingDevices.Load()
 		for _, id := range v.Members {
 			if problem, checked := m.FenceProblem(id); checked && problem == "" {
 				v.Working = v.Working.With(id)

@@ -75,7 +75,7 @@ func (f *fenceCommands) sample(ctx context.Context, c *conf.Config, members clus
 // queryFrom asks a member to query the devices of one node.
 func (f *fenceCommands) queryFrom(ctx context.Context, c *conf.Config, id cluster.NodeID, victim conf.Node, limit time.Duration) answer {
 	if id != f.self {
-		return f.askMember(ctx, id, limit, func(q *question) aside { return aside{Rehearse: &rehearseQuestion{*q, victim.ID}} })
+		return f.askMember(ctx, id, limit, func(q *question) unreplicated { return unreplicated{CheckDevices: &deviceCheckQuestion{*q, victim.ID}} })
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errLate)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 // Six nodes have a BMC each, and the first three also share a PDU.
 func TestSampleOfFenceDevices(t *testing.T) {
 	const size = 6
-	a := &agents{under: map[string]int{}, say: map[string]string{"pdu": "on"}}
+	a := &agents{under: map[string]int{}, results: map[string]string{"pdu": "on"}}
 	nodes, devices := "", `<fencedevice name="pdu" agent="fence_x"/>`
 	for id := 1; id <= size; id++ {
 		pdu := ""
@@ -24,7 +24,7 @@ func TestSampleOfFenceDevices(t *testing.T) {
 		}
 		nodes += fmt.Sprintf(`<clusternode name="node%d" nodeid="%[1]d"><fence><method name="a"><device name="bmc%[1]d"/></method>%s</fence></clusternode>`, id, pdu)
 		devices += fmt.Sprintf(`<fencedevice name="bmc%d" agent="fence_x"/>`, id)
-		a.say[fmt.Sprint("bmc", id)] = "on"
+		a.results[fmt.Sprint("bmc", id)] = "on"
 	}
 	text := `<cluster name="c" config_version="2"><fence_daemon monitor_devices="0"/><clusternodes>` + nodes +
 		`</clusternodes><fencedevices>` + devices + `</fencedevices><rm><vm name="a"/></rm></cluster>`
@@ -33,7 +33,7 @@ func TestSampleOfFenceDevices(t *testing.T) {
 			t.Fatalf("%+v, %v", answer, err)
 		}
 		c.Pass(time.Second)
-		answer, err := c.Node(2).Rehearse(t.Context(), wire.Rehearsal{All: true, Sample: true})
+		answer, err := c.Node(2).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{All: true, Sample: true})
 		var pairs []string
 		for _, r := range answer.Runs {
 			if r.Name != "pdu" && r.OK() {
@@ -45,9 +45,9 @@ func TestSampleOfFenceDevices(t *testing.T) {
 			t.Errorf("%v; a device was asked twice at once: %v\n%s\nwant the queries %s", err, a.twice, seen(answer), want)
 		}
 
-		a.say["pdu"] = "hang"
+		a.results["pdu"] = "hang"
 		began := time.Now()
-		answer, err = c.Node(2).Rehearse(t.Context(), wire.Rehearsal{All: true, Sample: true})
+		answer, err = c.Node(2).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{All: true, Sample: true})
 		got, took := seen(answer), time.Since(began)
 		partial := strings.Contains(got, "1.0 status error") && strings.Contains(got, "were not queried") && strings.Contains(got, "node5 from node6 0.0 status on")
 		if err != nil || took >= 3*time.Minute || !partial {

@@ -21,7 +21,7 @@ func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config)
 		return nil // the operation was canceled
 	case err != nil:
 		x.Warn("fencing failed", "node", a.Victim, "err", err)
-		ev.Error, ev.Manual, ev.CutOff = err.Error(), errors.Is(err, cluster.ErrManual), errors.Is(err, cluster.ErrCutOff)
+		ev.Error, ev.Manual, ev.FabricFenced = err.Error(), errors.Is(err, cluster.ErrManual), errors.Is(err, cluster.ErrFabricFenced)
 	}
 	return ev
 }
@@ -70,13 +70,13 @@ type Network interface {
 	ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error)
 }
 
-func (x *Executor) listen(ctx context.Context, a local.Listen) (l local.Listened) {
+func (x *Executor) checkReachable(ctx context.Context, a local.CheckReachable) (l local.ReachabilityChecked) {
 	switch {
 	case x.Network == nil:
 	case !a.AfterAgent():
-		l.Member, l.Heard, l.Err = x.Network.Reaches(ctx, a.Victim)
+		l.Member, l.Reachable, l.Err = x.Network.Reaches(ctx, a.Victim)
 	default:
-		l.Member, l.Heard, l.Err = x.Network.ReachedRecently(ctx, a.Victim)
+		l.Member, l.Reachable, l.Err = x.Network.ReachedRecently(ctx, a.Victim)
 	}
 	return l
 }

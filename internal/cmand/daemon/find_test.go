@@ -26,11 +26,11 @@ func TestSmallSearchAsksByName(t *testing.T) {
 	var a rgmanager.Find
 	for _, name := range []string{"on", "hung", "absent"} {
 		c.Services = append(c.Services, conf.Service{Type: "vm", Name: name, VM: &conf.VM{}})
-		a.Services = append(a.Services, rgmanager.Sought{Service: "vm:" + name})
+		a.Services = append(a.Services, rgmanager.FindQuery{Service: "vm:" + name})
 	}
 	x := Executor{Hypervisor: namedLibvirtd{}}
 	found := x.Execute(t.Context(), &local.Task{Action: a, Conf: &c}).(rgmanager.Found)
-	for i, want := range []rgmanager.Sighting{{Running: true}, {Error: "no answer"}, {}} {
+	for i, want := range []rgmanager.FindResult{{Running: true}, {Error: "no answer"}, {}} {
 		if got := found.Services[i]; got.Running != want.Running || got.Error != want.Error {
 			t.Errorf("%s: %+v; want %+v", a.Services[i].Service, got, want)
 		}

@@ -17,10 +17,10 @@ type Health interface {
 	Gate(ctx context.Context, service string) *cluster.Problem
 	// AwaitFirst waits briefly for the monitor's first probe results.
 	AwaitFirst(ctx context.Context)
-	// Look has nodes check now whether they can run a VM, and returns their problems. `live` is the XML to
+	// CheckNow has nodes check now whether they can run a VM, and returns their problems. `live` is the XML to
 	// check instead of the VM's definition, or "". The last report stands for a member that does not answer.
 	// A node that is no member is left out.
-	Look(ctx context.Context, service string, nodes cluster.NodeIDs, live string) map[cluster.NodeID]cluster.NodeHealth
+	CheckNow(ctx context.Context, service string, nodes cluster.NodeIDs, live string) map[cluster.NodeID]cluster.NodeHealth
 }
 
 // gate returns an error if an operation on a VM would block libvirtd, because its storage hangs.

@@ -44,9 +44,9 @@ type Keyring interface {
 }
 
 const (
-	keySize  = 256              // length of a key in bytes
-	keyRound = 20 * time.Second // timeout for all members to complete one step
-	keyLook  = 10 * time.Second // interval between checks of a pending key
+	keySize         = 256              // length of a key in bytes
+	keyRound        = 20 * time.Second // timeout for all members to complete one step
+	keyPollInterval = 10 * time.Second // interval between checks of a pending key
 	// keyAlone applies while other nodes are offline: this node must have had quorum for this long before it
 	// makes permanent a pending key that corosync already uses.
 	keyAlone = 5 * time.Minute
@@ -226,7 +226,7 @@ func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, mem
 		_, err = r.step(ctx, members, keyStep{ID: id, Do: keyStore, Sealed: sealed})
 	}
 	if err != nil {
-		r.broadcastAside(ctx, aside{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: KeySum(key)}})
+		r.broadcastUnreplicated(ctx, unreplicated{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: KeySum(key)}})
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return nil
@@ -245,7 +245,7 @@ func (r *keyRotation) step(ctx context.Context, members cluster.NodeIDs, s keySt
 	if !r.query(ctx, func() { r.wait = w }) {
 		return nil, errStopping
 	}
-	r.broadcastAside(ctx, aside{KeyStep: &s})
+	r.broadcastUnreplicated(ctx, unreplicated{KeyStep: &s})
 	answered := func(id cluster.NodeID) bool {
 		return slices.ContainsFunc(answers, func(o keyAnswer) bool { return o.node == id })
 	}

@@ -54,7 +54,7 @@ func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, quest
 	for _, id := range members {
 		if what, asked := questions[id]; asked {
 			wg.Go(func() {
-				a := h.askMember(ctx, id, limit, func(q *question) aside { return aside{Check: &checkQuestion{*q, what}} })
+				a := h.askMember(ctx, id, limit, func(q *question) unreplicated { return unreplicated{Check: &checkQuestion{*q, what}} })
 				mu.Lock()
 				defer mu.Unlock()
 				answers[id] = a
@@ -72,13 +72,13 @@ func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
 		if err != nil {
 			a.Ready, a.Problem = nil, h.conf().Secrets.Redact(err.Error())
 		}
-		data, err := json.Marshal(aside{Answer: &a})
+		data, err := json.Marshal(unreplicated{Answer: &a})
 		if err != nil {
 			return nil // without an answer, the question times out on the node that asked
 		}
-		// SendAside queues the answer behind this node's earlier events, so that it cannot overtake the health
+		// SendUnreplicated queues the answer behind this node's earlier events, so that it cannot overtake the health
 		// report that CheckNow has submitted.
-		return h.core.SendAside(time.Now(), data)
+		return h.core.SendUnreplicated(time.Now(), data)
 	})
 }
 

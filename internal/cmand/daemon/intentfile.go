@@ -19,7 +19,7 @@ func intentFile(o Options) string { return filepath.Join(o.StateDir, "intent.jso
 
 // readIntent returns the saved enable, disable, freeze, drain and lock settings (rgmanager.Intent). The
 // result is empty if the file is missing, unreadable or from another cluster. A file that was restored from a
-// backup gets the current boot ID (Self.Host), as if it had been written during this boot.
+// backup gets the current boot ID (Self.BootID), as if it had been written during this boot.
 func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 	text, err := os.ReadFile(intentFile(o))
 	if errors.Is(err, fs.ErrNotExist) || c == nil {
@@ -33,7 +33,7 @@ func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 	case saved.Cluster != c.Name:
 		err = fmt.Errorf("the file belongs to cluster %q", saved.Cluster)
 	case saved.Restored:
-		saved.Host, saved.Attendance, saved.Rolling = o.Self.Host, rgmanager.Attendance{}, nil
+		saved.BootID, saved.NodeStates, saved.Rolling = o.Self.BootID, rgmanager.NodeStates{}, nil
 		return saved
 	default:
 		return saved

@@ -26,8 +26,8 @@ type newKey struct {
 // because a replica passes on no asides while it waits for a snapshot.
 func (k *newKey) stale() bool { return time.Since(k.since) > 4*keyRound }
 
-// heardOfKey processes the asides of a key change. It runs on the loop.
-func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what *aside) {
+// receiveKeyMessage processes the asides of a key change. It runs on the loop.
+func (r *keyRotation) receiveKeyMessage(ctx context.Context, from cluster.NodeID, what *unreplicated) {
 	if r.keyring == nil {
 		return
 	}
@@ -46,7 +46,7 @@ func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what 
 		r.wg.Go(func() {
 			// After an error no answer is sent, and the sender asks again later.
 			if kept, waiting, err := r.keyring.Sums(); err == nil {
-				r.broadcastAside(ctx, aside{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
+				r.broadcastUnreplicated(ctx, unreplicated{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
 			}
 		})
 	}
@@ -74,7 +74,7 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 		if err != nil {
 			a.Problem = err.Error()
 		}
-		r.broadcastAside(ctx, aside{KeyDone: &a})
+		r.broadcastUnreplicated(ctx, unreplicated{KeyDone: &a})
 	}
 	k := r.pending
 	switch {
@@ -169,7 +169,7 @@ func (r *keyRotation) mindKeys(ctx context.Context) {
 		return
 	}
 	var quorate time.Time // when quorum was first seen; zero without quorum
-	for wait.Sleep(ctx, keyLook) == nil {
+	for wait.Sleep(ctx, keyPollInterval) == nil {
 		_, waiting, err := r.keyring.Sums()
 		if waiting == "" || err != nil {
 			continue
@@ -198,7 +198,7 @@ func (r *keyRotation) mindKeys(ctx context.Context) {
 			}
 		}
 		if !known {
-			r.broadcastAside(ctx, aside{KeyLeft: &keyLeft{waiting}})
+			r.broadcastUnreplicated(ctx, unreplicated{KeyLeft: &keyLeft{waiting}})
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 				votes = now
 			}
 		}
-		d.broadcastAside(ctx, aside{Removal: &removal{votes}})
+		d.broadcastUnreplicated(ctx, unreplicated{Removal: &removal{votes}})
 	}
 	d.Leave()
 	return nil

@@ -15,7 +15,7 @@ import (
 // through the loop, to the other members.
 type link struct {
 	self    cluster.NodeID // this node
-	boot    string         // ID of this cmand run; keeps the IDs of questions unique across restarts
+	runID   string         // ID of this cmand run; keeps the IDs of questions unique across restarts
 	log     *slog.Logger
 	asks    chan func() []local.Effect // functions that the event loop runs between deliveries
 	stopped chan struct{}              // closed when the loop has ended

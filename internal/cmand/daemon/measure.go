@@ -57,7 +57,7 @@ func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(serv
 	}
 	for _, svc := range k.Conf.Services {
 		var size cluster.Size
-		for _, name := range svc.Machines {
+		for _, name := range svc.VMs {
 			size, managed[name] = size.Plus(guests[name].Size), true
 		}
 		if svc.VM != nil {

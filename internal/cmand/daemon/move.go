@@ -23,7 +23,7 @@ type Move struct {
 
 // GuardMove has the targets of a move check themselves. It returns an error if none of them is fit for the VM.
 func GuardMove(ctx context.Context, h Health, c *conf.Config, mv Move) error {
-	reports := h.Look(ctx, mv.Service, mv.To, mv.Live)
+	reports := h.CheckNow(ctx, mv.Service, mv.To, mv.Live)
 	refusal := func(how cluster.Move) error {
 		var causes []string
 		for _, id := range mv.To {
@@ -43,7 +43,7 @@ func GuardMove(ctx context.Context, h Health, c *conf.Config, mv Move) error {
 	if onlyLocalDisks := err != nil && refusal(cluster.Move{Live: mv.Live != "", FromLocal: true}) == nil; !onlyLocalDisks {
 		return err
 	}
-	own := h.Look(ctx, mv.Service, cluster.NodeIDs{mv.From}, mv.Live)[mv.From]
+	own := h.CheckNow(ctx, mv.Service, cluster.NodeIDs{mv.From}, mv.Live)[mv.From]
 	if slices.ContainsFunc(own.Problems, func(p cluster.Problem) bool { return p.Severity == cluster.Unshared && p.Affects(mv.Service) }) {
 		return nil
 	}
@@ -59,8 +59,8 @@ func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live s
 	return GuardMove(ctx, h, c, Move{Service: service, From: h.self, To: cluster.NodeIDs{target.ID}, Live: live})
 }
 
-// Look implements [Health].
-func (h *healthChecks) Look(ctx context.Context, service string, nodes cluster.NodeIDs, live string) map[cluster.NodeID]cluster.NodeHealth {
+// CheckNow implements [Health].
+func (h *healthChecks) CheckNow(ctx context.Context, service string, nodes cluster.NodeIDs, live string) map[cluster.NodeID]cluster.NodeHealth {
 	questions := map[cluster.NodeID]health.Question{}
 	for _, id := range nodes {
 		questions[id] = health.Question{Services: []string{service}, Live: live}
@@ -85,10 +85,10 @@ func (h *healthChecks) Look(ctx context.Context, service string, nodes cluster.N
 	return reports
 }
 
-// lookBeforeRelocation has the nodes that a requested relocation concerns check the VM, so that the manager
+// checkBeforeRelocation has the nodes that a requested relocation concerns check the VM, so that the manager
 // decides on fresh reports. It returns a reason if the owner would keep the locks on the VM's storage, because
 // the relocation would then only restart the VM on the same node.
-func (h *healthChecks) lookBeforeRelocation(ctx context.Context, a wire.Action) string {
+func (h *healthChecks) checkBeforeRelocation(ctx context.Context, a wire.Action) string {
 	if a.Verb != cluster.Relocate || !strings.HasPrefix(a.Service, "vm:") {
 		return ""
 	}
@@ -96,7 +96,7 @@ func (h *healthChecks) lookBeforeRelocation(ctx context.Context, a wire.Action) 
 	questions := map[cluster.NodeID]health.Question{}
 	h.query(ctx, func() {
 		if m := h.core.Manager(); m != nil {
-			r, _ := m.Record(a.Service)
+			r, _ := m.Ownership(a.Service)
 			owner = r.Owner
 		}
 		for _, id := range h.core.View().Members {

@@ -88,13 +88,13 @@ func (o *observer) askToObserve(ctx context.Context, on cluster.NodeID, screensh
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, observeTime+time.Second, errLate)
 	defer cancel()
-	return o.askMember(ctx, on, observeTime, func(q *question) aside { return aside{Observe: &observation{*q, screenshot}} })
+	return o.askMember(ctx, on, observeTime, func(q *question) unreplicated { return unreplicated{Observe: &observation{*q, screenshot}} })
 }
 
 func (o *observer) answerObservation(ctx context.Context, q observation) {
 	a := o.observe(ctx, q.Screenshot)
 	a.ID = q.ID
-	o.broadcastAside(ctx, aside{Answer: &a})
+	o.broadcastUnreplicated(ctx, unreplicated{Answer: &a})
 }
 
 // observe asks the local libvirtd.

@@ -93,7 +93,7 @@ type overrider struct {
 	ack  func(ctx context.Context, name string) error
 	log  *slog.Logger
 
-	said string // the error that was logged last
+	logged string // the error that was logged last
 }
 
 // run creates, reads and removes the pipe until ctx is canceled. It follows the latest value from `wanted`.
@@ -116,7 +116,7 @@ func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 				pipe = nil
 				o.complain(err)
 			} else {
-				o.said = ""
+				o.logged = ""
 				o.log.Info("waiting for manual fence confirmation (fence_ack_manual)", "pipe", now.path, "nodes", strings.Join(now.victims, " "))
 				lines, stop = o.read(ctx, pipe)
 			}
@@ -150,8 +150,8 @@ func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 
 // complain logs an error unless it repeats the previous one.
 func (o *overrider) complain(err error) {
-	if o.said != err.Error() {
-		o.said = err.Error()
+	if o.logged != err.Error() {
+		o.logged = err.Error()
 		o.log.Error("cannot create the pipe for fence_ack_manual; retrying", "err", err)
 	}
 }

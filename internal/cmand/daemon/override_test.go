@@ -100,7 +100,7 @@ func TestOverrideFollowsTheFencing(t *testing.T) {
 			t.Errorf("nobody waits any more, and %v have a pipe", ids)
 		}
 		runs(t, c, "a", 2)
-		if got := strings.Join(told(t, c, 2, ""), "\n"); !strings.Contains(got, `fence 0-1 Success by "override pipe@node3"`) {
+		if got := strings.Join(historyOf(t, c, 2, ""), "\n"); !strings.Contains(got, `fence 0-1 Success by "override pipe@node3"`) {
 			t.Errorf("the history has\n%s", got)
 		}
 	})

@@ -32,8 +32,8 @@ type stateFiles struct {
 	storeDiskEpoch func(context.Context, local.Persist)
 	writing        chan struct{} // semaphore for writing cluster.conf and then the record
 	recording      chan struct{} // semaphore for writing the record
-	record         Record        // the quorum record; guarded by the semaphore above
-	recorded       bool          // whether `record` is on disk; guarded by the same semaphore
+	claim          StoredClaim   // the quorum record; guarded by the semaphore above
+	recorded       bool          // whether `claim` is on disk; guarded by the same semaphore
 }
 
 // writeInOrder runs the write f, and stops waiting for it after limit. Writes run one at a time and in
@@ -62,7 +62,7 @@ func inTime(ctx context.Context, limit time.Duration, f func(ctx context.Context
 // because a full disk may soon have space again.
 func (s *stateFiles) persist(ctx context.Context, a local.Persist) error {
 	deadline := time.Now().Add(persistTime)
-	for said := false; ; said = true {
+	for logged := false; ; logged = true {
 		err := s.writeInOrder(ctx, time.Until(deadline), func() error { return s.persistOnce(a) })
 		if err == nil {
 			s.storeDiskEpoch(ctx, a)
@@ -70,7 +70,7 @@ func (s *stateFiles) persist(ctx context.Context, a local.Persist) error {
 		if err == nil || ctx.Err() != nil || time.Until(deadline) <= persistPause {
 			return err
 		}
-		if !said {
+		if !logged {
 			s.o.Log.Warn("cannot save cluster state; operations are suspended until the write succeeds", "for", time.Until(deadline).Round(time.Second), "err", err)
 		}
 		wait.Sleep(ctx, persistPause)
@@ -114,7 +114,7 @@ func (s *stateFiles) persistOnce(a local.Persist) error {
 	if a.Latest() == 0 {
 		return nil
 	}
-	return s.remember(func(r *Record) { *r = r.After(a, s.o.Self.Host) })
+	return s.remember(func(r *StoredClaim) { *r = r.After(a, s.o.Self.BootID) })
 }
 
 // stage stores a configuration next to the active one. An empty text removes the staged file.

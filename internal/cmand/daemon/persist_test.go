@@ -67,16 +67,16 @@ func calm(t *testing.T, c *daemontest.Cluster, at cluster.NodeID) {
 // Hundreds of definitions on a slow disk: the loop waits for none of them, and
 // a cmand that is started anew writes none again.
 func TestSlowDisk(t *testing.T) {
-	machines := prereq.ByTier(50, 300)
+	vms := prereq.ByTier(50, 300)
 	var rm strings.Builder
-	for i := range machines {
+	for i := range vms {
 		fmt.Fprintf(&rm, `<vm name="m%d"/>`, i)
 	}
 	disks := disksOf(3)
 	onDisks(t, rm.String(), disks, func(t *testing.T, c *daemontest.Cluster) {
 		for id, d := range disks {
 			d.Slow(40 * time.Millisecond)
-			for i := range machines {
+			for i := range vms {
 				c.World.Define(fmt.Sprint("m", i), id)
 			}
 			c.Start(id)
@@ -84,8 +84,8 @@ func TestSlowDisk(t *testing.T) {
 		c.Pass(5 * time.Minute)
 		calm(t, c, 2)
 		before, _ := disks[1].Syncs()
-		if before < machines {
-			t.Errorf("%d syncs for %d definitions", before, machines)
+		if before < vms {
+			t.Errorf("%d syncs for %d definitions", before, vms)
 		}
 		c.Kill(1)
 		c.Pass(2 * time.Second)
@@ -172,7 +172,7 @@ func TestDiskHangsInAnUpdate(t *testing.T) {
 }
 
 // recorded is what a node remembers of the latest quorum.
-func recorded(t *testing.T, c *daemontest.Cluster, id cluster.NodeID) (r daemon.Record) {
+func recorded(t *testing.T, c *daemontest.Cluster, id cluster.NodeID) (r daemon.StoredClaim) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(filepath.Dir(c.ConfigFile(id)), id.String(), "claim.json"))
 	if err == nil {

@@ -79,8 +79,8 @@ func mode(path string) string {
 	return info.Mode().String()
 }
 
-// say writes to the pipe as a shell's echo does, and must not be held up.
-func say(t *testing.T, path, text string) {
+// writePipe writes to the pipe as a shell's echo does, and must not be held up.
+func writePipe(t *testing.T, path, text string) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)
 	if err != nil {
@@ -103,7 +103,7 @@ func TestOverridePipe(t *testing.T) {
 	if got := mode(filepath.Dir(path)); got != "drwxr-xr-x" {
 		t.Errorf("its folder is %s", got)
 	}
-	for _, c := range []struct{ said, want string }{
+	for _, c := range []struct{ output, want string }{
 		{"node2.example.com\n", "node2.example.com"},
 		{"NODE3\n", "node3"},
 		{"node3", "node3"}, // the line does not end
@@ -112,15 +112,15 @@ func TestOverridePipe(t *testing.T) {
 		{"\x00\n\nnode1\nnode\nnode33\n node3\n" + strings.Repeat("node3", 20000) + "\nnode3\n", "node3"},
 		{"node3\nnode2.example.com\n", "node3 node2.example.com"},
 	} {
-		say(t, path, c.said)
+		writePipe(t, path, c.output)
 		for _, want := range strings.Fields(c.want) {
 			select {
 			case got := <-o.acked:
 				if got != want {
-					t.Errorf("%.20q acknowledges %s; want %s", c.said, got, want)
+					t.Errorf("%.20q acknowledges %s; want %s", c.output, got, want)
 				}
 			case <-time.After(time.Minute):
-				t.Errorf("%.20q acknowledges nobody; want %s", c.said, want)
+				t.Errorf("%.20q acknowledges nobody; want %s", c.output, want)
 			}
 		}
 	}
@@ -216,12 +216,12 @@ func TestOverrideThatIsNotTaken(t *testing.T) {
 	})
 	o.wanted <- pipeFor{path, []string{"node2", "node3"}}
 	eventually(t, "the pipe", func() bool { return mode(path) == "prw-------" })
-	say(t, path, "node2\n")
+	writePipe(t, path, "node2\n")
 	eventually(t, "a refusal", func() bool { return strings.Contains(o.log.String(), "requires quorum") })
-	say(t, path, "node3\n")
+	writePipe(t, path, "node3\n")
 	<-o.acked
 	<-o.acked
-	say(t, path, "node2\n") // nobody who writes is held up
+	writePipe(t, path, "node2\n") // nobody who writes is held up
 	o.stop()
 	if got := mode(path); got != "none" {
 		t.Errorf("at the end there is %s", got)
@@ -232,14 +232,14 @@ func TestOverrideThatIsNotTaken(t *testing.T) {
 // where its pipe's folder is ours.
 func TestConfirmTheOriginalScript(t *testing.T) {
 	prereq.System(t)
-	const script, folder = "/usr/sbin/fence_ack_manual", "/run/cluster"
+	const script, directory = "/usr/sbin/fence_ack_manual", "/run/cluster"
 	if text, err := os.ReadFile(script); err != nil || !bytes.HasPrefix(text, []byte("#!/bin/bash")) {
 		t.Fatalf("%s is not the script of package fence-agents; run make deps", script)
 	}
 	dir := t.TempDir()
 	path := filepath.Join(dir, "fenced_override")
 	cmd := exec.Command("unshare", "--mount", "sh", "-c",
-		`mount -t tmpfs none /run && mkdir `+folder+` && mount --bind "$0" `+folder+` && exec `+script+` node2.example.com`, dir)
+		`mount -t tmpfs none /run && mkdir `+directory+` && mount --bind "$0" `+directory+` && exec `+script+` node2.example.com`, dir)
 	cmd.Stdin = strings.NewReader("absolutely\n")
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out

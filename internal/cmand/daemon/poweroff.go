@@ -38,9 +38,9 @@ func (d *Daemon) ReportPowerOff(ctx context.Context, service string, failure err
 	d.log.Warn("forced power-off of a VM that did not shut down gracefully", "service", service, "err", cause)
 	select {
 	case <-d.stopped:
-		d.recordPowerOff(d.self, powerOff{service, cause})
+		d.addPowerOffHistory(d.self, powerOff{service, cause})
 	default:
-		d.broadcastAside(ctx, aside{PowerOff: &powerOff{service, cause}})
+		d.broadcastUnreplicated(ctx, unreplicated{PowerOff: &powerOff{service, cause}})
 	}
 }
 
@@ -69,7 +69,7 @@ func (x *Executor) stopFor(ctx context.Context, svc *conf.Service, hard bool, ab
 	return x.stop(withPowerOffCause(ctx, about.Cause), svc, hard)
 }
 
-func (d *Daemon) recordPowerOff(node cluster.NodeID, p powerOff) {
+func (d *Daemon) addPowerOffHistory(node cluster.NodeID, p powerOff) {
 	at := now()
 	d.history.add(cluster.Entry{Began: at, Ended: at, Service: p.Service, What: "destroy", From: node,
 		Result: cluster.Success, Reason: "forced power-off: " + d.conf().Secrets.Redact(p.Reason)})
@@ -78,15 +78,15 @@ func (d *Daemon) recordPowerOff(node cluster.NodeID, p powerOff) {
 // killsInterval is the time between two looks for VMs that the watchdog process has killed.
 const killsInterval = 5 * time.Second
 
-// recordWatchdogKills adds the VMs that the watchdog process kills to this node's history, also those that it has
+// reportWatchdogKills adds the VMs that the watchdog process kills to this node's history, also those that it has
 // killed while no cmand ran.
-func (d *Daemon) recordWatchdogKills(ctx context.Context) {
+func (d *Daemon) reportWatchdogKills(ctx context.Context) {
 	if d.o.WatchdogKills == nil {
 		return
 	}
 	for {
 		for _, k := range d.o.WatchdogKills() {
-			d.recordPowerOff(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) +
+			d.addPowerOffHistory(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) +
 				", because this node had no quorum, or cmand or corosync did not respond"})
 		}
 		if wait.Sleep(ctx, killsInterval) != nil {

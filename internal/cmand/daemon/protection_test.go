@@ -37,7 +37,7 @@ func TestProtectionFollowsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := daemontest.New(t, 1)
 		defer c.Close()
-		host, devices := &resizable{}, &agents{say: map[string]string{"bmc": "on"}, under: map[string]int{}}
+		host, devices := &resizable{}, &agents{results: map[string]string{"bmc": "on"}, under: map[string]int{}}
 		host.memory.Store(500)
 		c.Adjust = func(_ cluster.NodeID, o *daemon.Options) { o.Sizer, o.FenceRunner = host, runner{devices} }
 		const fence = `<fence><method name="m"><device name="bmc"/></method></fence></clusternode>`
@@ -55,12 +55,12 @@ func TestProtectionFollowsChanges(t *testing.T) {
 			}
 		}
 		expect(time.Minute, "[] unchecked [node1 node2]")
-		devices.says(map[string]string{"bmc": "noise\nERROR: Connection timed out"})
+		devices.setResults(map[string]string{"bmc": "noise\nERROR: Connection timed out"})
 		host.memory.Store(700)
 		expect(2*time.Minute, "vm:a cannot restart: it needs 700 MiB and node2 has 600 MiB free")
 		host.memory.Store(600)
 		expect(3*time.Minute, "[If node1 fails, vm:a cannot restart: fence device bmc failed its status check: Connection timed out.]")
-		devices.says(map[string]string{"bmc": "on"})
+		devices.setResults(map[string]string{"bmc": "on"})
 		expect(6*time.Minute, "[] unchecked []")
 
 		act := func(verb cluster.Verb) string {

@@ -93,11 +93,11 @@ func (d *Daemon) rebootFacts(ctx context.Context) cluster.RebootFacts {
 var errNoRebooter = errors.New("this cmand cannot reboot its host")
 
 func (d *Daemon) answerRebootFacts(ctx context.Context, q question) {
-	d.broadcastAside(ctx, aside{Answer: &answer{ID: q.ID, Reboot: new(d.rebootFacts(ctx))}})
+	d.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Reboot: new(d.rebootFacts(ctx))}})
 }
 
 func (d *Daemon) askRebootFacts(ctx context.Context, id cluster.NodeID) cluster.RebootFacts {
-	a := d.askMember(ctx, id, factsTime, func(q *question) aside { return aside{Reboot: q} })
+	a := d.askMember(ctx, id, factsTime, func(q *question) unreplicated { return unreplicated{Reboot: q} })
 	return *cmp.Or(a.Reboot, &cluster.RebootFacts{Problem: a.Problem})
 }
 

@@ -129,13 +129,13 @@ func (r *releaser) persistOn(ctx context.Context, owner cluster.NodeID, service 
 	if owner == r.self {
 		return r.persistHere(ctx, service)
 	}
-	return r.askMember(ctx, owner, defineTime, func(q *question) aside { return aside{Persist: &vmQuestion{*q, service}} })
+	return r.askMember(ctx, owner, defineTime, func(q *question) unreplicated { return unreplicated{Persist: &vmQuestion{*q, service}} })
 }
 
 func (r *releaser) answerPersist(ctx context.Context, q vmQuestion) {
 	a := r.persistHere(ctx, q.Service)
 	a.ID = q.ID
-	r.broadcastAside(ctx, aside{Answer: &a})
+	r.broadcastUnreplicated(ctx, unreplicated{Answer: &a})
 }
 
 func (r *releaser) persistHere(ctx context.Context, service string) answer {

@@ -84,7 +84,7 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	if a.Verb != cluster.Lock && a.Verb != cluster.Unlock {
 		d.awaitJoiners(ctx)
 	}
-	if refusal := d.lookBeforeRelocation(ctx, a); refusal != "" {
+	if refusal := d.checkBeforeRelocation(ctx, a); refusal != "" {
 		d.log.Warn("refusing to relocate the VM", "service", a.Service, "reason", refusal)
 		answer := wire.Answer{Result: cluster.RunsOnOriginal, Problem: refusal}
 		if a.DryRun {

@@ -16,7 +16,7 @@ type Ring interface {
 	Network
 	// Peers lists the other nodes in this node's corosync membership, and the nodes from which packets
 	// arrive.
-	Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, err error)
+	Peers(ctx context.Context) (inRing, reachable cluster.NodeIDs, err error)
 	// Leave stops this node's corosync. After its restart, cmand backs off before it joins again.
 	Leave(ctx context.Context) error
 }
@@ -30,7 +30,7 @@ func (d *Daemon) watchRing(ctx context.Context) {
 	if d.o.Ring == nil {
 		return
 	}
-	for said := false; ; {
+	for logged := false; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -41,23 +41,23 @@ func (d *Daemon) watchRing(ctx context.Context) {
 		if !d.query(ctx, func() { stalled, probe = d.core.Stalled(time.Now()) > 0, timing.Derive(d.conf().Timing()).Probe }) {
 			return
 		}
-		if !stalled && !said {
+		if !stalled && !logged {
 			continue
 		}
-		type sight struct{ inRing, heard cluster.NodeIDs }
+		type sight struct{ inRing, reachable cluster.NodeIDs }
 		ask, cancel := context.WithTimeout(ctx, probe+peersMargin)
 		seen, err := wait.Call(ask, func(ctx context.Context) (v sight, err error) {
-			v.inRing, v.heard, err = d.o.Ring.Peers(ctx)
+			v.inRing, v.reachable, err = d.o.Ring.Peers(ctx)
 			return v, err
 		})
 		cancel()
 		if err != nil {
 			continue // a hung corosync is detected elsewhere
 		}
-		said = stalled
+		logged = stalled
 		d.runOnLoop(ctx, func() []local.Effect {
 			d.changed()
-			return d.core.Peers(time.Now(), seen.inRing, seen.heard)
+			return d.core.Peers(time.Now(), seen.inRing, seen.reachable)
 		})
 	}
 }

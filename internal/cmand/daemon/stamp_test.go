@@ -18,18 +18,18 @@ import (
 // quorumDisk is a daemon.EpochStore that can fail. Like qdiskd, it repeats a failed write.
 type quorumDisk struct {
 	mu             sync.Mutex
-	stamp, pending cluster.Stamp
+	stamp, pending cluster.EpochStamp
 	failing        bool
 }
 
-func (d *quorumDisk) Epoch(ctx context.Context) (cluster.Stamp, error) {
-	err := d.StoreEpoch(ctx, cluster.Stamp{})
+func (d *quorumDisk) Epoch(ctx context.Context) (cluster.EpochStamp, error) {
+	err := d.StoreEpoch(ctx, cluster.EpochStamp{})
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.stamp, err
 }
 
-func (d *quorumDisk) StoreEpoch(_ context.Context, stamp cluster.Stamp) error {
+func (d *quorumDisk) StoreEpoch(_ context.Context, stamp cluster.EpochStamp) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pending = d.pending.Merge(stamp); d.failing {
@@ -52,7 +52,7 @@ type diskPair struct {
 	disks      map[cluster.NodeID]*daemontest.Disk
 }
 
-func withDiskPair(t *testing.T, stamp cluster.Stamp, test func(*testing.T, diskPair)) {
+func withDiskPair(t *testing.T, stamp cluster.EpochStamp, test func(*testing.T, diskPair)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := diskPair{daemontest.New(t, 1), &quorumDisk{stamp: stamp}, disksOf(2)}
 		defer c.Close()
@@ -81,12 +81,12 @@ func (c diskPair) cutPower(ids ...cluster.NodeID) {
 // After the events of each case, both nodes are off and node 2 starts alone.
 func TestNodeWaitsOnlyForAMissedChange(t *testing.T) {
 	for name, tt := range map[string]struct {
-		earlier cluster.Stamp // on the quorum disk
+		earlier cluster.EpochStamp // on the quorum disk
 		events  func(*testing.T, diskPair)
 		waits   bool
 	}{
 		"it left first": {events: func(_ *testing.T, c diskPair) { c.cutPower(2) }},
-		"the disk has the epochs of an earlier cluster": {earlier: cluster.Stamp{Epoch: 500}, events: func(_ *testing.T, c diskPair) {}},
+		"the disk has the epochs of an earlier cluster": {earlier: cluster.EpochStamp{Epoch: 500}, events: func(_ *testing.T, c diskPair) {}},
 		"it missed a record":                            {waits: true, events: func(_ *testing.T, c diskPair) { c.cutPower(2); c.changeRecord() }},
 		"it missed an order": {waits: true, events: func(t *testing.T, c diskPair) {
 			c.cutPower(2)
@@ -122,7 +122,7 @@ func TestNodeWaitsOnlyForAMissedChange(t *testing.T) {
 				tt.events(t, c)
 				c.quorumDisk.fail(true) // both nodes lose power at once
 				c.cutPower(2, 1)
-				c.quorumDisk.pending = cluster.Stamp{}
+				c.quorumDisk.pending = cluster.EpochStamp{}
 				c.quorumDisk.fail(false)
 				c.disks[2].Fill(false)
 				c.Start(2)
@@ -136,7 +136,7 @@ func TestNodeWaitsOnlyForAMissedChange(t *testing.T) {
 }
 
 func TestChangeIsAcknowledgedAfterTheStamp(t *testing.T) {
-	withDiskPair(t, cluster.Stamp{}, func(t *testing.T, c diskPair) {
+	withDiskPair(t, cluster.EpochStamp{}, func(t *testing.T, c diskPair) {
 		c.cutPower(2)
 		c.quorumDisk.fail(true)
 		act(t, c.Cluster, 1, wire.Action{Verb: cluster.Freeze, Service: "vm:a"}, cluster.Warning)

@@ -56,8 +56,8 @@ func (l *link) mixedReleases() bool {
 func listNestedVMs(services []cluster.Service, c *conf.Config) {
 	nested := map[string][]string{}
 	for i := range c.Services {
-		if svc := &c.Services[i]; len(svc.Machines) > 0 {
-			nested[svc.FullName()] = svc.Machines
+		if svc := &c.Services[i]; len(svc.VMs) > 0 {
+			nested[svc.FullName()] = svc.VMs
 		}
 	}
 	for i := range services {

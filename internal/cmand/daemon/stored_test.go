@@ -12,7 +12,7 @@ import (
 func TestFilesOfReleases(t *testing.T) {
 	stored.Each(t, func(t *testing.T, dir string) {
 		o := Options{StateDir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
-		claim, _ := readRecord(o)
+		claim, _ := readClaim(o)
 		stored.Keeps(t, stored.Read(t, dir, "claim.json"), claim)
 
 		// readIntent would drop the reboot plan and the node states, because the file has the mark of a restored backup.

@@ -27,7 +27,7 @@ func startManually(c *daemontest.Cluster, id cluster.NodeID) {
 	c.World.Lock()
 	defer c.World.Unlock()
 	c.World.Host(id).Defined["vm:a"] = true
-	c.World.Host(id).Begin("vm:a", simhost.Run{ByHand: true})
+	c.World.Host(id).Begin("vm:a", simhost.Run{Manual: true})
 }
 
 func loseNode(c *daemontest.Cluster, id cluster.NodeID) {

@@ -108,7 +108,7 @@ func (s *recordSyncer) SyncRecord(ctx context.Context, service string) (wire.Ans
 		return refusal, nil
 	}
 	for _, id := range sources {
-		if a := s.askMember(ctx, id, syncTime, func(q *question) aside { return aside{Sync: &recordSync{*q, service}} }); a.Problem != "" {
+		if a := s.askMember(ctx, id, syncTime, func(q *question) unreplicated { return unreplicated{Sync: &recordSync{*q, service}} }); a.Problem != "" {
 			return wire.Answer{Result: cluster.Failure, Problem: c.NodeName(id) + ": " + a.Problem}, nil
 		}
 	}
@@ -142,7 +142,7 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 		inStep, stamped := false, false
 		if !s.query(context.WithoutCancel(ctx), func() {
 			if inStep, refusal = s.core.InStep(), s.recordRefusal(service); refusal.Result == cluster.Success {
-				status, stamped = s.core.Manager().RecordStatus(service), s.core.Manager().StampDurable()
+				status, stamped = s.core.Manager().RecordStatus(service), s.core.Manager().EpochStampDurable()
 			}
 		}) {
 			return wire.Answer{}, errStopping
@@ -191,7 +191,7 @@ func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord
 	if refusal.Result != cluster.Success {
 		return refusal, nil
 	}
-	payload, err := s.executor.keeper(c).Restore(c.Service(req.Service), req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Places: req.MovedDisks})
+	payload, err := s.executor.keeper(c).Restore(c.Service(req.Service), req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Storage: req.MovedDisks})
 	change, sealErr := s.executor.proposal(vmrecord.Change{Payload: payload, Modified: now(), Partial: true}, recipients)
 	if err = errors.Join(err, sealErr); err != nil {
 		return wire.Answer{Result: cluster.Failure, Problem: err.Error()}, nil

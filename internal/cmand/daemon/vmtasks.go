@@ -124,7 +124,7 @@ func (notStarted) Is(target error) bool { return target == cluster.ErrUnstarted 
 func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.Start, c *conf.Config) error {
 	switch r := a.Record; {
 	case r.Problem != "" && r.Holder == a.On:
-		return x.Hypervisor.StartFrom(ctx, svc, x.keeper(c).PlacesOnly(svc))
+		return x.Hypervisor.StartFrom(ctx, svc, x.keeper(c).StorageOnly(svc))
 	case r.Problem != "":
 		return notStarted{fmt.Errorf("the VM record is stale (%s: %s); start the VM on that node, or accept the record with 'cmand record restore %s current'",
 			c.NodeName(r.Holder), r.Problem, a.Service)}

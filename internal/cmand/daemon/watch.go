@@ -88,7 +88,7 @@ func (d *Daemon) changed() {
 	d.protection.current.Store(false)
 	d.stale = true
 	maps.DeleteFunc(d.migrations, func(name string, m cluster.Migration) bool {
-		record, ok := d.core.Manager().Record(name)
+		record, ok := d.core.Manager().Ownership(name)
 		return !ok || record.Started || record.Owner != m.From
 	})
 	for notify := range d.watchers {

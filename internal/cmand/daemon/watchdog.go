@@ -20,20 +20,20 @@ func (d *Daemon) feed(ctx context.Context) {
 	// was paused.
 	for unfed := 0; ; {
 		var well bool
-		var machines []string
+		var vms []string
 		var late int
 		if !d.query(ctx, func() {
-			well, machines = d.core.Feeds(time.Now()), Machines(d.conf())
+			well, vms = d.core.Feeds(time.Now()), VMNames(d.conf())
 			late = int((d.conf().InquorateTimeout/2 + timing.BackupKill) / timing.Feed)
 		}) {
 			return
 		}
-		if unfed++; well || d.idle(machines) {
+		if unfed++; well || d.idle(vms) {
 			d.o.Watchdog.Feed()
 			unfed = 0
 		}
 		if unfed > late {
-			if pids, err := d.o.Watchdog.Kill(machines); len(pids) > 0 || err != nil {
+			if pids, err := d.o.Watchdog.Kill(vms); len(pids) > 0 || err != nil {
 				d.log.Warn("the watchdog process has not killed the VMs of this node in time; cmand is killing them", "pids", pids, "err", err)
 			}
 		}
@@ -46,19 +46,19 @@ func (d *Daemon) feed(ctx context.Context) {
 }
 
 // idle reports whether it is certain that none of the VMs runs on this node.
-func (d *Daemon) idle(machines []string) bool {
-	pids, err := d.o.Watchdog.Running(machines)
+func (d *Daemon) idle(vms []string) bool {
+	pids, err := d.o.Watchdog.Running(vms)
 	return err == nil && len(pids) == 0
 }
 
-// Machines returns the QEMU names of all configured VMs, including those inside a <service>.
-func Machines(c *conf.Config) []string {
+// VMNames returns the QEMU names of all configured VMs, including those inside a <service>.
+func VMNames(c *conf.Config) []string {
 	var names []string
 	for _, svc := range c.Services {
 		if svc.VM != nil {
 			names = append(names, svc.Name)
 		}
-		names = append(names, svc.Machines...)
+		names = append(names, svc.VMs...)
 	}
 	return names
 }

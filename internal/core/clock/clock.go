@@ -17,9 +17,9 @@ const (
 	// maxAdvance is the most that one timestamp can advance cluster time, in milliseconds. It is about the
 	// longest pause between messages in a working cluster.
 	maxAdvance = 30_000
-	// stampGap is the longest interval between two timestamps of a node that counts as regular, in
+	// timestampGap is the longest interval between two timestamps of a node that counts as regular, in
 	// milliseconds.
-	stampGap = 5000
+	timestampGap = 5000
 	// maxDrift limits how fast a clock is assumed to fall behind: by at most 1 ms in every maxDrift ms.
 	maxDrift = 200
 )
@@ -39,12 +39,12 @@ type Shared struct {
 type Node struct {
 	Base Time // the offset at the latest calibration
 	Last Time // the offset at the latest timestamp
-	// Told is the skew (the difference from the median clock) that was last logged, or 0 if the clock counts
+	// LoggedSkew is the skew (the difference from the median clock) that was last logged, or 0 if the clock counts
 	// as synchronized.
-	Told Time `json:",omitempty"`
-	// Stamp is the node's latest timestamp. 0 means that the next timestamp sets Last directly, without the
+	LoggedSkew Time `json:"Told,omitempty"`
+	// Timestamp is the node's latest timestamp. 0 means that the next timestamp sets Last directly, without the
 	// correction for delayed messages (see Shared.Observe).
-	Stamp Time `json:",omitempty"`
+	Timestamp Time `json:"Stamp,omitempty"`
 }
 
 // NewNode calibrates the clock of a node that has sent its first timestamp. `others` lists the known
@@ -60,21 +60,21 @@ func (s *Shared) NewNode(at Time, others []*Node) *Node {
 // every known clock in the order of the node IDs. `members` lists the clocks of the cluster members.
 //
 // Messages that corosync held back during a membership change arrive with old timestamps, as if the sender's
-// clock had been set back. Unlike in that case, the timestamps still increase in steps of at most stampGap.
+// clock had been set back. Unlike in that case, the timestamps still increase in steps of at most timestampGap.
 // After such a regular step, the sender's offset therefore falls no faster than maxDrift allows.
 func (s *Shared) Observe(sender *Node, at Time, all, members []*Node) {
-	interval := at - sender.Stamp
-	regular := sender.Stamp != 0 && interval >= 0 && interval <= stampGap
+	interval := at - sender.Timestamp
+	regular := sender.Timestamp != 0 && interval >= 0 && interval <= timestampGap
 	if passed := at - sender.Base - s.Now; passed > 0 && passed <= maxAdvance {
 		s.Now += passed
 		// After an irregular interval, the sender's clock may have been set forward, which leaves the other
-		// clocks behind cluster time. Clear every Node.Stamp, so that all offsets are measured again. Do not
-		// do so merely because the sender's own Stamp was cleared, or the nodes would keep clearing each
-		// other's Stamp forever.
-		onlyForgotten := sender.Stamp == 0 && passed <= stampGap
+		// clocks behind cluster time. Clear every Node.Timestamp, so that all offsets are measured again. Do not
+		// do so merely because the sender's own Timestamp was cleared, or the nodes would keep clearing each
+		// other's Timestamp forever.
+		onlyForgotten := sender.Timestamp == 0 && passed <= timestampGap
 		if !regular && !onlyForgotten {
 			for _, n := range all {
-				n.Stamp = 0
+				n.Timestamp = 0
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func (s *Shared) Observe(sender *Node, at Time, all, members []*Node) {
 	if regular {
 		offset = max(offset, sender.Last-interval/maxDrift)
 	}
-	sender.Stamp, sender.Last = at, offset
+	sender.Timestamp, sender.Last = at, offset
 	if distance(offset, sender.Base) > maxAdvance {
 		sender.Base = commonBase(offset, all)
 	}
@@ -92,14 +92,14 @@ func (s *Shared) Observe(sender *Node, at Time, all, members []*Node) {
 // Stalled reports whether the clocks of all members are so far behind their calibration that none advances cluster
 // time. That happens when they were calibrated while old messages were held back, and the sender of those has left.
 func (s *Shared) Stalled(members []*Node) bool {
-	return !slices.ContainsFunc(members, func(n *Node) bool { return n.Stamp == 0 || s.Now+n.Base-n.Stamp <= maxAdvance })
+	return !slices.ContainsFunc(members, func(n *Node) bool { return n.Timestamp == 0 || s.Now+n.Base-n.Timestamp <= maxAdvance })
 }
 
 // commonBase returns the Node.Base for a clock with the given offset. Clocks that agree share one base, so
 // that nodes that send their heartbeats at different moments do not appear to have different clocks.
 func commonBase(offset Time, all []*Node) Time {
 	for _, n := range all {
-		if distance(offset, n.Base) <= stampGap {
+		if distance(offset, n.Base) <= timestampGap {
 			return n.Base
 		}
 	}

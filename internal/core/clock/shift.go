@@ -71,13 +71,13 @@ func (s *Shared) Skew(n *Node, members []*Node) Time { return n.Last - s.median(
 // change only once. A skew of 0 with changed set means that the clock is synchronized again.
 func (s *Shared) NewSkew(n *Node) (skew Time, changed bool) {
 	skew = n.Last - s.Shift
-	recovered := n.Told != 0 && distance(skew, 0) <= synchronized
-	if distance(skew, n.Told) <= skewed && !recovered {
+	recovered := n.LoggedSkew != 0 && distance(skew, 0) <= synchronized
+	if distance(skew, n.LoggedSkew) <= skewed && !recovered {
 		return 0, false
 	}
 	if distance(skew, 0) <= skewed {
 		skew = 0
 	}
-	n.Told = skew
+	n.LoggedSkew = skew
 	return skew, true
 }

@@ -22,15 +22,17 @@ type Epochs struct {
 	// Roster is kept.
 	QuorateIn cluster.RingID `json:",omitzero"`
 	// Missed is the epoch that began when some node last missed a change of the durable state (see
-	// cluster.Stamp). It is maintained only with a quorum disk.
+	// cluster.EpochStamp). It is maintained only with a quorum disk.
 	Missed uint64 `json:",omitempty"`
 }
 
 // Latest returns the highest epoch that has begun. It is 0 if there has been no numbered quorum.
 func (e Epochs) Latest() uint64 { return max(e.Epoch, e.Promised) }
 
-// Stamp returns the epochs to write to the quorum disk, from which a node can tell whether its state is current.
-func (e Epochs) Stamp() cluster.Stamp { return cluster.Stamp{Epoch: e.Latest(), Missed: e.Missed} }
+// EpochStamp returns the epochs to write to the quorum disk, from which a node can tell whether its state is current.
+func (e Epochs) EpochStamp() cluster.EpochStamp {
+	return cluster.EpochStamp{Epoch: e.Latest(), Missed: e.Missed}
+}
 
 // Numbered reports whether the quorums of a cluster get epochs. With two_node they do not by
 // default, because both nodes can have quorum at the same time.
@@ -39,9 +41,9 @@ func Numbered(c *conf.Config) bool { return !c.TwoNode || c.WaitsIfStale() }
 // Tracker is the replicated state of this package. The order of its fields is part of the protocol.
 type Tracker struct {
 	Epochs
-	// DiskStamped is the epoch (cluster.Stamp.Needed) that this quorum has read back from the quorum disk.
-	// The stamp is known to be written once DiskStamped has reached Missed.
-	DiskStamped uint64 `json:",omitempty"`
+	// StampedEpoch is the epoch (cluster.EpochStamp.Needed) that this quorum has read back from the quorum disk.
+	// The stamp is known to be written once StampedEpoch has reached Missed.
+	StampedEpoch uint64 `json:"DiskStamped,omitempty"`
 	// Stale holds what Prove needs to decide whether the members' state is out of date. It is used only
 	// without quorum.
 	Stale Check `json:",omitzero"`
@@ -56,10 +58,10 @@ func (t *Tracker) Begin(v View, latest uint64) {
 }
 
 // Form starts the first epoch of a new quorum, like Begin. The epoch is higher than the one read from the
-// quorum disk. Form then resets Tracker.Stale and Tracker.DiskStamped.
+// quorum disk. Form then resets Tracker.Stale and Tracker.StampedEpoch.
 func (t *Tracker) Form(v View, latest uint64) {
 	t.Begin(v, max(latest, t.Stale.DiskEpoch))
-	t.Stale, t.DiskStamped = Check{}, 0
+	t.Stale, t.StampedEpoch = Check{}, 0
 }
 
 // Establish records that enough members have stored the latest epoch.
@@ -75,7 +77,7 @@ func (t *Tracker) MembersChanged(v View, left cluster.NodeIDs, latest uint64) {
 	unconfirmed := func(n Node) bool {
 		return left.Has(n.ID) && (v.Updating || !n.HasIntent || v.Missing(n.ID).Any)
 	}
-	if v.StampsDisk() && v.any(unconfirmed) {
+	if v.WritesEpochStamp() && v.any(unconfirmed) {
 		t.changeMissed(v)
 	}
 }
@@ -105,7 +107,7 @@ func (t *Tracker) StoreFailed(v View, id cluster.NodeID) {
 // Missed, so that a node with an older epoch counts as out of date. changeMissed does nothing without a
 // quorum disk, or if the stamp already marks every earlier epoch as out of date.
 func (t *Tracker) changeMissed(v View) {
-	if v.StampsDisk() && t.Stamp().Needed() < t.Latest() {
+	if v.WritesEpochStamp() && t.EpochStamp().Needed() < t.Latest() {
 		t.Promised = t.Latest() + 1
 		t.Missed = t.Promised
 	}
@@ -120,7 +122,7 @@ func (t *Tracker) AfterEvent(v View) {
 	if v.keepsRoster() {
 		t.QuorateIn = v.Ring
 	}
-	if v.StampsDisk() {
-		t.Missed = t.Stamp().Needed()
+	if v.WritesEpochStamp() {
+		t.Missed = t.EpochStamp().Needed()
 	}
 }

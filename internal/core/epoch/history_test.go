@@ -21,7 +21,7 @@ type host struct {
 type pair struct {
 	conf  *conf.Config
 	hosts [2]host
-	disk  cluster.Stamp
+	disk  cluster.EpochStamp
 
 	tracker Tracker
 	ring    cluster.RingID
@@ -102,7 +102,7 @@ func (p *pair) store() {
 // stamp writes the quorum disk and reads it back. The members store the epoch first.
 func (p *pair) stamp() {
 	p.store()
-	p.disk = p.disk.Merge(p.tracker.Stamp())
+	p.disk = p.disk.Merge(p.tracker.EpochStamp())
 	p.tracker.DiskRead(p.view(), p.ring, p.disk)
 }
 

@@ -68,7 +68,7 @@ func (t *Tracker) provenCurrent(v View, latest uint64) bool {
 
 // BehindDisk reports whether the stamp that was read shows a change that the members have missed.
 func (t *Tracker) BehindDisk() bool {
-	return cluster.Stamp{Epoch: t.Stale.DiskEpoch, Missed: t.Stale.DiskMissed}.Needed() > t.Latest()
+	return cluster.EpochStamp{Epoch: t.Stale.DiskEpoch, Missed: t.Stale.DiskMissed}.Needed() > t.Latest()
 }
 
 // Override lets the next Prove accept the members' state, after cman_tool expected.

@@ -89,9 +89,9 @@ func (r Roster) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (r *Roster) UnmarshalText(text []byte) error {
-	words, shrinks := strings.CutSuffix(string(text), shrinkMark)
+	list, shrinks := strings.CutSuffix(string(text), shrinkMark)
 	var entries []Entry
-	for word := range strings.FieldsSeq(words) {
+	for word := range strings.FieldsSeq(list) {
 		holding := Joining
 		for _, h := range []Holding{Lagging, Complete} {
 			if strings.HasSuffix(word, marks[h]) {

@@ -5,19 +5,19 @@ import "fangnetz/internal/model/cluster"
 // AwaitsDisk reports whether a read of the quorum disk is outstanding. Before a quorum forms, the read
 // proves that the members' state is current. Afterwards, the read confirms that the quorum's stamp is on
 // the disk.
-func (t *Tracker) AwaitsDisk(v View) bool { return t.awaitsProof(v) || t.stampPending(v) }
+func (t *Tracker) AwaitsDisk(v View) bool { return t.awaitsProof(v) || t.epochStampPending(v) }
 
 func (t *Tracker) awaitsProof(v View) bool {
 	return len(t.Stale.Awaited) > 0 && v.Conf.QuorumDisk != nil && !t.Stale.DiskRead
 }
 
-func (t *Tracker) stampPending(v View) bool {
-	return v.StampsDisk() && t.DiskStamped < t.Stamp().Needed()
+func (t *Tracker) epochStampPending(v View) bool {
+	return v.WritesEpochStamp() && t.StampedEpoch < t.EpochStamp().Needed()
 }
 
 // DiskRead handles the stamp that a member has read from the quorum disk. `ring` identifies the corosync
 // membership at the time of the read. A read made in another membership is ignored.
-func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.Stamp) {
+func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.EpochStamp) {
 	switch {
 	case !t.AwaitsDisk(v) || ring != v.Ring:
 	case !v.Quorate:
@@ -26,9 +26,9 @@ func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.Stamp) {
 		// The stamp was written by an earlier cluster, or before the nodes were restored to older state.
 		t.Promised, t.Missed = stamp.Epoch+1, stamp.Epoch+1
 	case stamp.Epoch == 0: // the quorum disk is not in use
-		t.DiskStamped = t.Stamp().Needed()
+		t.StampedEpoch = t.EpochStamp().Needed()
 	default:
-		t.DiskStamped = stamp.Needed()
+		t.StampedEpoch = stamp.Needed()
 	}
 }
 
@@ -36,6 +36,6 @@ func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.Stamp) {
 // those nodes cannot form a quorum, or they would detect that they have missed the changes. No change may be
 // acknowledged until Durable returns true.
 func (t *Tracker) Durable(v View) bool {
-	unnoticed := t.stampPending(v) || t.leftBeforeJoinStored(v)
+	unnoticed := t.epochStampPending(v) || t.leftBeforeJoinStored(v)
 	return !unnoticed || !v.Conf.CouldFormQuorum(v.absent())
 }

@@ -78,5 +78,7 @@ func (v View) keepsRoster() bool { return v.Conf.WaitsIfStale() }
 // current, because there is no quorum disk.
 func (v View) ProvesByRoster() bool { return v.keepsRoster() && v.Conf.QuorumDisk == nil }
 
-// StampsDisk reports whether a new epoch must be written to the quorum disk when a node misses a state change.
-func (v View) StampsDisk() bool { return v.Quorate && v.keepsRoster() && v.Conf.QuorumDisk != nil }
+// WritesEpochStamp reports whether a new epoch must be written to the quorum disk when a node misses a state change.
+func (v View) WritesEpochStamp() bool {
+	return v.Quorate && v.keepsRoster() && v.Conf.QuorumDisk != nil
+}

@@ -47,12 +47,12 @@ type checks struct {
 	graceEnd map[string]time.Time // until when the recovery of a destroyed VM is delayed; see rebootGrace
 	stopped  map[string]bool      // VMs that libvirt has reported as stopped; see confirmStops
 	deep     map[string]time.Time // when the latest check that runs status_program began
-	said     map[string]string    // the problem that was logged last; empty if the service is healthy
+	logged   map[string]string    // the problem that was logged last; empty if the service is healthy
 	silent   map[string]bool      // services whose latest check got no answer
 }
 
 func newChecks() checks {
-	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, said: map[string]string{}, silent: map[string]bool{}}
+	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, logged: map[string]string{}, silent: map[string]bool{}}
 }
 
 // check returns the next check of a service. The second result is false if no check is due, if one is in
@@ -62,10 +62,10 @@ func (c *Core) check(name string) (a Check, due bool) {
 		return a, false
 	}
 	m := c.replica.Manager()
-	if record, ok := m.Record(name); !ok || !record.Started || record.Owner != c.local || m.Services[name].Frozen {
+	if record, ok := m.Ownership(name); !ok || !record.Started || record.Owner != c.local || m.Services[name].Frozen {
 		delete(c.checks.last, name)
 		delete(c.checks.deep, name)
-		delete(c.checks.said, name)
+		delete(c.checks.logged, name)
 		delete(c.checks.silent, name)
 		return a, false
 	}
@@ -145,8 +145,8 @@ func (c *Core) checkNext() {
 			continue
 		}
 		t := c.task(a, "")
-		t.records = map[string]rgmanager.Record{}
-		t.records[name], _ = c.replica.Manager().Record(name)
+		t.records = map[string]rgmanager.Ownership{}
+		t.records[name], _ = c.replica.Manager().Ownership(name)
 		c.checks.running[name], c.checks.last[name] = t, c.now
 		if a.Deep {
 			c.checks.deep[name] = c.now
@@ -163,12 +163,12 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	}
 	delete(c.checks.running, a.Service)
 	defer c.checkNext()
-	if now, ok := c.replica.Manager().Record(a.Service); !ok || now != t.records[a.Service] {
+	if now, ok := c.replica.Manager().Ownership(a.Service); !ok || now != t.records[a.Service] {
 		return // another operation has begun since the check started
 	}
 	c.checks.silent[a.Service] = end.Err != nil
 	if end.Err == nil && end.Health.OK && end.Health.Partial != c.replica.Manager().Services[a.Service].Partial {
-		c.multicast(rgmanager.Partial{Node: c.local, At: c.stamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
+		c.multicast(rgmanager.Partial{Node: c.local, At: c.timestamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
 			Resources: end.Health.FailedResources, Failure: end.Health.Failure})
 	}
 	if end.Err == nil && (end.Health.OK || end.Health.ProgramFailed) {
@@ -177,27 +177,27 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	if end.Err != nil && c.replica.Manager().Fault(a.Service).OfRequests() {
 		c.reportFault(a.Service, t.records[a.Service].Op, cluster.Health{}) // the guest may work again
 	}
-	said, text := c.checks.said[a.Service], end.Health.Detail
+	output, text := c.checks.logged[a.Service], end.Health.Detail
 	if end.Err != nil {
 		text = "status check got no answer: " + end.Err.Error()
 	}
 	switch {
 	case end.Err == nil && !end.Health.OK:
-		delete(c.checks.said, a.Service)
+		delete(c.checks.logged, a.Service)
 		c.broken(a.Service, t.records[a.Service].Op, end.Health)
 		return
-	case text == said:
+	case text == output:
 		return
 	case text == "" && c.replica.Manager().Resuming(a.Service):
 		// Do not log the recovery yet, because the VM has had to be resumed repeatedly after storage errors
 		// and may pause again at once.
 		return
 	case text == "":
-		c.log(LevelInfo, "running again", "service", a.Service, "was", said)
+		c.log(LevelInfo, "running again", "service", a.Service, "was", output)
 	default:
 		c.log(LevelWarn, "needs attention", "service", a.Service, "state", text)
 	}
-	c.checks.said[a.Service] = text
+	c.checks.logged[a.Service] = text
 }
 
 // broken multicasts that a service has failed on this node, unless its VM may be rebooting.
@@ -209,7 +209,7 @@ func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	if failure == nil {
 		failure = &cluster.ResourceFailure{Resource: service, Operation: "status", Code: -1, Output: why}
 	}
-	c.multicast(rgmanager.Broken{Node: c.local, At: c.stamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, Failure: failure})
+	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, Failure: failure})
 }
 
 // hasServices reports whether a configuration has services that are not VMs.

@@ -34,12 +34,12 @@ type Core struct {
 	lastID  uint64                     // number of the latest request
 	pending map[string]*pendingRequest // unanswered requests, by ID
 
-	leaving  bool      // this node was asked to leave gracefully
-	host     bool      // this node leaves because the host is shutting down
-	leaveBy  time.Time // deadline for leaving; zero if there is none
-	left     int       // services on this node plus the cluster's remaining stop work, when leaveBy was set
-	released bool      // the manager has allowed this node to leave
-	overdue  bool      // this node runs no services, and its wait for other nodes has timed out
+	leaving      bool      // this node was asked to leave gracefully
+	hostShutdown bool      // this node leaves because the host is shutting down
+	leaveBy      time.Time // deadline for leaving; zero if there is none
+	left         int       // services on this node plus the cluster's remaining stop work, when leaveBy was set
+	released     bool      // the manager has allowed this node to leave
+	overdue      bool      // this node runs no services, and its wait for other nodes has timed out
 
 	restart restart
 
@@ -53,7 +53,7 @@ type Core struct {
 	viewChangeAt                  time.Time // when the view change identified by viewChangeKey times out; zero if there is none
 	viewChangeKey                 string
 	rewriteAt                     time.Time // when to retry writing cluster.conf; zero if the file is current
-	lookAt                        time.Time // without quorum, when to check for services that still run; zero if not planned
+	pollAt                        time.Time // without quorum, when to check for services that still run; zero if not planned
 	diskEpochAt                   time.Time // earliest time for the next read of the quorum disk
 	timers                        []timer
 
@@ -68,7 +68,7 @@ type Core struct {
 	work      map[string][]*Task              // task queues, by Task.key; the first task of each is running
 	fencing   map[rgmanager.Op]*Task          // running Fence and PowerOn tasks
 	probing   *Task                           // the latest probe, running or waiting
-	looking   map[string]*Task                // tasks that are checking what runs on this node, by VM name; "" checks all services
+	polling   map[string]*Task                // tasks that are checking what runs on this node, by VM name; "" checks all services
 	inquiries map[cluster.NodeID]rgmanager.Op // running Inquire tasks, by the node that they concern
 	checks    checks
 	records   vmRecords
@@ -85,7 +85,7 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 	c := &Core{
 		local: self.Node, self: self, now: now, born: now, lag: lag{applied: now}, codec: codec,
 		replica: replica.New(self.replica(), config, codec), pending: map[string]*pendingRequest{},
-		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, looking: map[string]*Task{}, checks: newChecks(),
+		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, polling: map[string]*Task{}, checks: newChecks(),
 		inquiries: map[cluster.NodeID]rgmanager.Op{},
 	}
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}
@@ -123,8 +123,8 @@ func (c *Core) finish(err error) {
 
 func (c *Core) log(level Level, text string, args ...any) { c.emit(Log{level, text, args}) }
 
-// stamp returns the time on this node's clock, for use in events.
-func (c *Core) stamp() rgmanager.Time {
+// timestamp returns the time on this node's clock, for use in events.
+func (c *Core) timestamp() rgmanager.Time {
 	if c.self.Clock != nil {
 		return c.self.Clock(c.now).UnixMilli()
 	}
@@ -147,7 +147,7 @@ func (c *Core) Deliver(now time.Time, d cluster.Delivery) []Effect {
 		c.watchQuorum(*d.View)
 	}
 	c.applyOutput(c.replica.Deliver(now, d))
-	if m := c.replica.Manager(); m != nil && m.ExpectedByHand > 0 && !c.lostAt.IsZero() {
+	if m := c.replica.Manager(); m != nil && m.ExpectedOverride > 0 && !c.lostAt.IsZero() {
 		c.watchQuorum(c.replica.View())
 	}
 	return c.end()

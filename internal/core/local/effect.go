@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Effect is something that the caller must do for Core. It is one of the types below, an Aside, a LeaveRing,
+// Effect is something that the caller must do for Core. It is one of the types below, an Unreplicated, a LeaveRing,
 // a *Task to start, or an rgmanager.Reply, Note or History.
 type Effect any
 
@@ -14,7 +14,7 @@ type (
 	// Send multicasts Data.
 	Send struct {
 		Data  []byte
-		event bool // Data is a manager event or an Aside; both wait for pending state writes (Core.defers)
+		event bool // Data is a manager event or an Unreplicated; both wait for pending state writes (Core.defers)
 	}
 	// Applied reports an event that the manager has applied.
 	Applied struct{ Event rgmanager.Event }

@@ -22,15 +22,15 @@ func (c *Core) nextHeartbeat() time.Time {
 
 // heartbeat multicasts this node's heartbeat, and evicts the members whose heartbeats have stopped.
 func (c *Core) heartbeat() {
-	c.lag.sent(c.send(replica.Message{Beat: c.stamp()}), c.now)
+	c.lag.sent(c.send(replica.Message{Beat: c.timestamp()}), c.now)
 	for _, s := range c.replica.Silent(c.now) {
 		c.log(LevelWarn, "no heartbeat; evicting member", "node", s.Node, "for", s.For.Round(time.Second))
 		c.send(s.Evict())
 	}
 }
 
-// hears reports whether corosync is still delivering messages: this node has received one of its own within
+// isReceiving reports whether corosync is still delivering messages: this node has received one of its own within
 // the time that a membership change can take, plus two heartbeat intervals.
-func (c *Core) hears(now time.Time) bool {
-	return now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Stale
+func (c *Core) isReceiving(now time.Time) bool {
+	return now.Sub(c.replica.LastReceived(c.local)) <= c.timeouts().Stale
 }

@@ -18,13 +18,13 @@ const IntentFormat = 1
 type SavedIntent struct {
 	Format  int
 	Cluster string // the cluster's name
-	Host    string // the boot ID when the file was written
+	BootID  string `json:"Host"` // the boot ID when the file was written
 	// Restored is set by ccs --restorecluster. The intent is then treated as if it had been written during
 	// the current boot.
 	Restored bool `json:",omitempty"`
 	rgmanager.Intent
-	// Attendance is the state of the nodes when the file was written.
-	Attendance rgmanager.Attendance `json:",omitzero"`
+	// NodeStates is the state of the nodes when the file was written.
+	NodeStates rgmanager.NodeStates `json:"Attendance,omitzero"`
 }
 
 // ParseIntent parses the content of intent.json.
@@ -62,8 +62,8 @@ type intentStore struct {
 	retryAt  time.Time // when to retry; zero unless the latest write failed
 	held     []heldReply
 
-	attendance    rgmanager.Attendance // that of the latest write
-	attendanceDue bool                 // the manager's attendance may differ from it
+	nodeStates    rgmanager.NodeStates // that of the latest write
+	nodeStatesDue bool                 // the manager's attendance may differ from it
 }
 
 // heldReply is a successful reply that waits until enough nodes have stored a revision of the intent.
@@ -135,12 +135,12 @@ func (c *Core) syncIntent() {
 	}
 	next := rgmanager.IntentStored{Node: c.local, Incarnation: m.Incarnation(c.local), Revision: m.Revision}
 	retry := !store.retryAt.IsZero() && !c.now.Before(store.retryAt)
-	if next == store.latest && !retry && !c.attendanceChanged() {
+	if next == store.latest && !retry && !c.nodeStatesChanged() {
 		return
 	}
-	saved := SavedIntent{Format: IntentFormat, Cluster: c.Conf().Name, Host: c.self.Host, Intent: m.Intent(), Attendance: m.Attendance()}
-	store.attendance, store.attendanceDue = saved.Attendance, false
-	c.replica.SetAttendance(saved.Attendance)
+	saved := SavedIntent{Format: IntentFormat, Cluster: c.Conf().Name, BootID: c.self.BootID, Intent: m.Intent(), NodeStates: m.NodeStates()}
+	store.nodeStates, store.nodeStatesDue = saved.NodeStates, false
+	c.replica.SetNodeStates(saved.NodeStates)
 	store.confirms = next != store.latest || retry
 	store.latest, store.writing = next, true
 	c.replica.SetIntent(saved.Intent)

@@ -27,7 +27,7 @@ func (c *Core) isolationDeadline() time.Time {
 	if c.isolation.stopping || !c.lostAt.IsZero() || c.replica.Manager() == nil || len(c.Conf().Nodes) == 1 {
 		return time.Time{}
 	}
-	deadline := c.replica.LastHeard(c.local).Add(c.timeouts().StopServices)
+	deadline := c.replica.LastReceived(c.local).Add(c.timeouts().StopServices)
 	if deadline.Before(c.isolation.notBefore) {
 		return c.isolation.notBefore
 	}
@@ -50,7 +50,7 @@ func (c *Core) stopIfIsolated() {
 			continue
 		}
 		c.log(LevelError, "corosync delivers no messages; stopping the service, because other nodes may recover it",
-			"service", name, "for", c.now.Sub(c.replica.LastHeard(c.local)).Round(time.Second))
+			"service", name, "for", c.now.Sub(c.replica.LastReceived(c.local)).Round(time.Second))
 		stop := rgmanager.Stop{On: c.local, Service: name, Hard: true}
 		// Core.execute would drop a deferred start, although the manager still awaits its result.
 		if slices.ContainsFunc(c.work[name], c.isDeferred) {
@@ -68,8 +68,8 @@ func (c *Core) Feeds(now time.Time) bool {
 	if c.Disarmed() {
 		return true
 	}
-	if m := c.replica.Manager(); m != nil && m.CutOff(c.local) {
+	if m := c.replica.Manager(); m != nil && m.FabricFenced(c.local) {
 		return false
 	}
-	return c.lostAt.IsZero() && now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Lease
+	return c.lostAt.IsZero() && now.Sub(c.replica.LastReceived(c.local)) <= c.timeouts().Lease
 }

@@ -16,7 +16,7 @@ import (
 // the services.
 func (c *Core) Leave(now time.Time, host bool) []Effect {
 	c.begin(now)
-	c.leaving, c.host = true, host
+	c.leaving, c.hostShutdown = true, host
 	if c.replica.Manager() == nil && len(c.replica.View().Members) == 0 {
 		c.finish(ErrLeft)
 		return c.end()
@@ -25,11 +25,11 @@ func (c *Core) Leave(now time.Time, host bool) []Effect {
 	if c.replica.Manager() == nil {
 		// The other members may already count this node as a member. Core.loaded announces the departure once
 		// this node has the replicated state.
-		c.patience()
+		c.setLeaveDeadline()
 		return c.end()
 	}
-	c.multicast(rgmanager.Leaving{Node: c.local, At: c.stamp(), Host: host})
-	c.patience()
+	c.multicast(rgmanager.Leaving{Node: c.local, At: c.timestamp(), HostShutdown: host})
+	c.setLeaveDeadline()
 	return c.end()
 }
 
@@ -51,10 +51,10 @@ const (
 	agentsTime = 6 * time.Minute
 )
 
-// patience sets the deadline of a leaving daemon from the longest stop timeout of the remaining services. The
+// setLeaveDeadline sets the deadline of a leaving daemon from the longest stop timeout of the remaining services. The
 // deadline restarts whenever a planned stop makes progress on any node, because this node may have to wait
 // for dependent services or stay a member so that the other nodes keep quorum.
-func (c *Core) patience() {
+func (c *Core) setLeaveDeadline() {
 	if !c.leaving || c.ended || c.overdue || c.stoppingStorage && c.storageReport().DLM {
 		return
 	}
@@ -80,7 +80,7 @@ func (c *Core) patience() {
 		}
 		if m.Evacuations() > 0 {
 			wait += rgmanager.LongestEvacuation
-		} else if c.host && c.Conf().ShutdownPolicy == conf.ShutdownMigrate {
+		} else if c.hostShutdown && c.Conf().ShutdownPolicy == conf.ShutdownMigrate {
 			wait += c.Conf().ShutdownTimeout
 		}
 	}
@@ -105,11 +105,11 @@ func (c *Core) leaveTimedOut() {
 // LeaveAll makes all members leave gracefully at once, so that no service moves between them.
 func (c *Core) LeaveAll(now time.Time) []Effect {
 	if c.replica.Manager() == nil {
-		return c.Leave(now, c.host)
+		return c.Leave(now, c.hostShutdown)
 	}
 	c.begin(now)
-	c.multicast(rgmanager.Leaving{Node: c.local, At: c.stamp(), All: true})
-	return append(c.end(), c.Leave(now, c.host)...)
+	c.multicast(rgmanager.Leaving{Node: c.local, At: c.timestamp(), All: true})
+	return append(c.end(), c.Leave(now, c.hostShutdown)...)
 }
 
 // followLeaveAll starts this node's departure if another member has called LeaveAll.
@@ -152,7 +152,7 @@ func (c *Core) occupants() int {
 	n := 0
 	for key := range c.work {
 		if m := c.replica.Manager(); key != configKey && key != unfenceKey && m != nil {
-			if record, _ := m.Record(key); record.Owner != c.local {
+			if record, _ := m.Ownership(key); record.Owner != c.local {
 				n++
 			}
 		}
@@ -160,7 +160,7 @@ func (c *Core) occupants() int {
 	if m := c.replica.Manager(); m != nil {
 		for i := range m.Conf().Services {
 			name := m.Conf().Services[i].FullName()
-			if record, ok := m.Record(name); ok && (record.Owner == c.local || m.Keeps(name, c.local)) {
+			if record, ok := m.Ownership(name); ok && (record.Owner == c.local || m.Keeps(name, c.local)) {
 				n++
 			}
 		}

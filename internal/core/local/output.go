@@ -29,7 +29,7 @@ func (c *Core) applyOutput(out replica.Output) {
 			QuorumDisk: c.Conf().QuorumDisk != nil})
 	}
 	c.followMaintenance()
-	if out.InForce {
+	if out.ConfigActivated {
 		c.rewriteAt = time.Time{}
 		c.configActivated()
 	}
@@ -77,16 +77,16 @@ func (c *Core) applyOutput(out replica.Output) {
 		c.followRecords(out.Events, out.Loaded)
 	}
 	c.passOn(out)
-	if m := c.replica.Manager(); m != nil && m.ExpectedByHand != c.expected {
+	if m := c.replica.Manager(); m != nil && m.ExpectedOverride != c.expected {
 		c.configActivated()
 	}
 	c.requestDiskEpoch()
 	c.noteProgress()
-	c.followAttendance(out.Events, out.Loaded)
+	c.followNodeStates(out.Events, out.Loaded)
 	c.syncIntent()
 	c.followLeaveAll(out.Events)
 	c.depart()
-	c.patience()
+	c.setLeaveDeadline()
 	c.followRestart()
 }
 
@@ -95,10 +95,10 @@ func (c *Core) applyOutput(out replica.Output) {
 func (c *Core) configActivated() {
 	c.expected = 0
 	if m := c.replica.Manager(); m != nil {
-		c.expected = m.ExpectedByHand
+		c.expected = m.ExpectedOverride
 	}
 	c.replica.SetExpected(c.expected)
-	c.intent.attendanceDue = true // a node may have been added
+	c.intent.nodeStatesDue = true // a node may have been added
 	c.emit(ConfigActivated{c.Conf(), c.expected})
 	c.followServices()
 }
@@ -107,7 +107,7 @@ func (c *Core) configActivated() {
 // this node is leaving, it announces that again. It answers the requests whose replies it may have missed.
 func (c *Core) loaded() {
 	if c.leaving { // the other members may have missed the announcement
-		c.multicast(rgmanager.Leaving{Node: c.local, At: c.stamp(), Host: c.host})
+		c.multicast(rgmanager.Leaving{Node: c.local, At: c.timestamp(), HostShutdown: c.hostShutdown})
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.pending)) {
 		if c.pending[id].ordered && !c.replica.Manager().ReplyPending(id) {
@@ -137,7 +137,7 @@ func (c *Core) reset() {
 	clear(c.fencing)
 	clear(c.inquiries)
 	c.probing, c.probeAt, c.timers = nil, time.Time{}, nil
-	clear(c.looking)
+	clear(c.polling)
 	clear(c.checks.running)
 }
 

@@ -28,7 +28,7 @@ func (c *Core) Request(now time.Time, event func(id string) rgmanager.Event) (id
 	}
 	c.begin(now)
 	c.lastID++
-	id = fmt.Sprintf("%s-%d", c.self.Boot, c.lastID)
+	id = fmt.Sprintf("%s-%d", c.self.RunID, c.lastID)
 	c.pending[id] = &pendingRequest{event: event(id)}
 	c.send(replica.Message{Echo: id})
 	return id, c.end(), true

@@ -5,8 +5,8 @@ import "fangnetz/internal/core/rgmanager"
 // watchAbsence records whether this node was out of contact, as after a hang, for long enough that other
 // nodes have taken over its work.
 func (c *Core) watchAbsence() {
-	heard := c.replica.LastHeard(c.local)
-	if !heard.IsZero() && c.now.Sub(heard) > c.timeouts().LinkRecovery {
+	received := c.replica.LastReceived(c.local)
+	if !received.IsZero() && c.now.Sub(received) > c.timeouts().LinkRecovery {
 		c.absentSinceFence = true
 	}
 }

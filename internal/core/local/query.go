@@ -55,13 +55,13 @@ func (c *Core) timeouts() timing.Timeouts { return timing.Derive(c.Conf().Timing
 // that is longer than a membership change takes, services may have moved, so SetAge marks the status as
 // unavailable with the result TryAgain.
 func (c *Core) SetAge(st *cluster.Status, now time.Time) {
-	heard := c.replica.LastHeard(c.local)
-	if heard.IsZero() {
+	received := c.replica.LastReceived(c.local)
+	if received.IsZero() {
 		// No view has been delivered yet, so there is no replicated status that could be outdated.
 		return
 	}
-	st.Age = now.Sub(heard).Milliseconds()
-	if !c.hears(now) && st.Manager.ServiceRefusal == cluster.Success {
+	st.Age = now.Sub(received).Milliseconds()
+	if !c.isReceiving(now) && st.Manager.ServiceRefusal == cluster.Success {
 		st.Manager.ServiceRefusal, st.Manager.MemberRefusal = cluster.TryAgain, cluster.TryAgain
 	}
 }

@@ -11,18 +11,18 @@ import (
 func (c *Core) watchQuorum(v cluster.View) {
 	m := c.replica.Manager()
 	switch {
-	case v.Quorate && (m != nil && m.ExpectedByHand > 0 || c.Conf().QuorumCounts(v.Online)):
+	case v.Quorate && (m != nil && m.ExpectedOverride > 0 || c.Conf().QuorumCounts(v.Online)):
 		c.lostAt, c.hadQuorum = time.Time{}, true
 	case c.lostAt.IsZero():
 		c.lostAt = c.now
-		c.lookAgain() // check for running services, because the manager may not stop them all
+		c.pollAgain() // check for running services, because the manager may not stop them all
 	}
 }
 
 // Expect multicasts that a user has changed corosync's expected votes. `by` names the user.
 func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
 	c.begin(now)
-	c.multicast(rgmanager.Expected{From: c.local, At: c.stamp(), By: by, Votes: votes})
+	c.multicast(rgmanager.Expected{From: c.local, At: c.timestamp(), By: by, Votes: votes})
 	return c.end()
 }
 

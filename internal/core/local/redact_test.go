@@ -59,7 +59,7 @@ func TestEventsHideSecrets(t *testing.T) {
 	said := 0
 	for _, ev := range []rgmanager.Event{
 		rgmanager.View{}, rgmanager.Request{}, rgmanager.Done{}, rgmanager.Found{}, rgmanager.Fenced{}, rgmanager.Expected{}, rgmanager.Unfenced{},
-		rgmanager.Probed{}, rgmanager.Broken{}, rgmanager.Sighted{}, rgmanager.Acknowledged{}, rgmanager.Leaving{}, rgmanager.Elapsed{},
+		rgmanager.Probed{}, rgmanager.Broken{}, rgmanager.UnexpectedState{}, rgmanager.Acknowledged{}, rgmanager.Leaving{}, rgmanager.Elapsed{},
 		rgmanager.PoweredOn{}, rgmanager.RebootTaskDone{},
 	} {
 		v := reflect.New(reflect.TypeOf(ev)).Elem()

@@ -72,5 +72,5 @@ func (c *Core) StandIn(now time.Time) (StandIn, bool) {
 	if m == nil || !m.Restarts(c.local) || c.restart.began.IsZero() || !c.Feeds(now) {
 		return StandIn{}, false
 	}
-	return StandIn{Ring: m.Ring, Online: m.Online(), Expected: m.ExpectedByHand, For: rgmanager.RestartTime - now.Sub(c.restart.began)}, true
+	return StandIn{Ring: m.Ring, Online: m.Online(), Expected: m.ExpectedOverride, For: rgmanager.RestartTime - now.Sub(c.restart.began)}, true
 }

@@ -11,20 +11,20 @@ import (
 
 // Self describes this node and this run of cmand when the daemon starts.
 type Self struct {
-	Node     cluster.NodeID
-	Boot     string                        // ID that changes each time cmand starts
-	Host     string                        // ID that changes each time the host boots
-	Unfenced bool                          // the node has been unfenced since the host booted
-	Intent   SavedIntent                   // administrative settings, such as disabled and frozen services, as read from disk
-	Disarmed bool                          // maintenance mode has disarmed the watchdog since the host booted
-	Unclean  bool                          // this host went down before cmand had left the cluster
-	Left     bool                          // the previous cmand left the cluster in order
-	Epochs   epoch.Epochs                  // sequence numbers of this node's latest quorums, as read from disk
-	Expected int                           // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
-	InForce  bool                          // this node's cluster.conf was active in its latest quorum
-	Clock    func(now time.Time) time.Time // lets tests skew this node's clock; may be nil
-	Versions replica.Versions              // lets tests imitate another release; zero means replica.Spoken()
-	Watchdog time.Duration                 // time after which an armed, unfed watchdog resets the host; 0 if there is none
+	Node         cluster.NodeID
+	RunID        string                        // ID that changes each time cmand starts
+	BootID       string                        // ID that changes each time the host boots
+	Unfenced     bool                          // the node has been unfenced since the host booted
+	Intent       SavedIntent                   // administrative settings, such as disabled and frozen services, as read from disk
+	Disarmed     bool                          // maintenance mode has disarmed the watchdog since the host booted
+	Unclean      bool                          // this host went down before cmand had left the cluster
+	Left         bool                          // the previous cmand left the cluster in order
+	Epochs       epoch.Epochs                  // sequence numbers of this node's latest quorums, as read from disk
+	Expected     int                           // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
+	ConfigActive bool                          // this node's cluster.conf was active in its latest quorum
+	Clock        func(now time.Time) time.Time // lets tests skew this node's clock; may be nil
+	Versions     replica.Versions              // lets tests imitate another release; zero means replica.Spoken()
+	Watchdog     time.Duration                 // time after which an armed, unfed watchdog resets the host; 0 if there is none
 
 	// AlignHeartbeats makes all nodes send heartbeats at the same time; see Core.nextHeartbeat. Simulations
 	// leave it unset, to test all time offsets between
@@ -41,7 +41,7 @@ type Self struct {
 
 // replica returns the fields that the replica needs.
 func (s Self) replica() replica.Self {
-	return replica.Self{Member: rgmanager.Member{Node: s.Node, Host: s.Host, Unfenced: s.Unfenced, Watchdog: s.Watchdog.Milliseconds()}, Boot: s.Boot,
-		Unclean: s.Unclean, Epochs: s.Epochs, Expected: s.Expected, InForce: s.InForce, Versions: s.Versions,
-		Intent: s.Intent.Intent, Warm: s.Intent.Host == s.Host, Recalled: s.recollection()}
+	return replica.Self{Member: rgmanager.Member{Node: s.Node, BootID: s.BootID, Unfenced: s.Unfenced, Watchdog: s.Watchdog.Milliseconds()}, RunID: s.RunID,
+		Unclean: s.Unclean, Epochs: s.Epochs, Expected: s.Expected, ConfigActive: s.ConfigActive, Versions: s.Versions,
+		Intent: s.Intent.Intent, Warm: s.Intent.BootID == s.BootID, LastKnown: s.lastKnown()}
 }

@@ -20,7 +20,7 @@ func (c *Core) Multicast(now time.Time, ev rgmanager.Event) []Effect {
 // Unfenced multicasts that the administrator named in `by` has unfenced a node.
 func (c *Core) Unfenced(now time.Time, node cluster.NodeID, by string) []Effect {
 	c.begin(now)
-	c.multicast(rgmanager.Unfenced{Node: node, At: c.stamp(), ByHand: by})
+	c.multicast(rgmanager.Unfenced{Node: node, At: c.timestamp(), User: by})
 	return c.end()
 }
 
@@ -43,7 +43,7 @@ func (c *Core) multicast(ev rgmanager.Event) bool {
 		c.log(LevelError, "cannot send an event", "what", ev.String(), "err", err)
 		return false
 	}
-	m.Beat = c.stamp()
+	m.Beat = c.timestamp()
 	c.send(m)
 	return true
 }

@@ -19,12 +19,12 @@ func TestWhoIsInTheWay(t *testing.T) {
 	ids := func(ids ...cluster.NodeID) cluster.NodeIDs { return ids }
 	step := stallConfig(3).RingTimeout()
 	for _, tt := range []struct {
-		name          string
-		nodes         int
-		local         cluster.NodeID
-		inRing, heard cluster.NodeIDs
-		goes          bool
-		after         time.Duration
+		name              string
+		nodes             int
+		local             cluster.NodeID
+		inRing, reachable cluster.NodeIDs
+		goes              bool
+		after             time.Duration
 	}{
 		{"all is well", 3, 1, ids(2, 3), ids(2, 3), false, 0},
 		{"2 is off", 3, 1, ids(3), ids(3), false, 0},
@@ -40,11 +40,11 @@ func TestWhoIsInTheWay(t *testing.T) {
 		{"two rings of two, and a pair that is deaf: the higher", 4, 2, ids(4), ids(3, 4), true, step},
 	} {
 		c := stallConfig(tt.nodes)
-		p := newPeers(c, tt.local, tt.inRing, tt.heard)
+		p := newPeers(c, tt.local, tt.inRing, tt.reachable)
 		if got := p.inTheWay(); got != tt.goes {
 			t.Errorf("%s: in the way: %v", tt.name, got)
 		}
-		if got := p.patience(c, tt.local); tt.goes && got != tt.after {
+		if got := p.stallTimeout(c, tt.local); tt.goes && got != tt.after {
 			t.Errorf("%s: goes after %v; want %v", tt.name, got, tt.after)
 		}
 	}
@@ -58,8 +58,8 @@ func stallConfig(nodes int) *conf.Config {
 	return (*replica.Codec)(nil).Conf(`<cluster name="c" config_version="1"><clusternodes>` + b.String() + `</clusternodes></cluster>`)
 }
 
-// hearItself has a core's own message come back through the ring.
-func hearItself(c *Core, now time.Time) {
+// receiveOwnMessage has a core's own message come back through the ring.
+func receiveOwnMessage(c *Core, now time.Time) {
 	c.Deliver(now, cluster.Delivery{Message: &cluster.Message{From: c.local, Data: []byte(`{"Echo":"none"}`)}})
 }
 
@@ -67,11 +67,11 @@ func hearItself(c *Core, now time.Time) {
 // of the ring takes is not shown as today's.
 func TestOldPicture(t *testing.T) {
 	now := time.Now()
-	c := NewCore(Self{Node: 1, Boot: "boot"}, `<cluster name="c" config_version="1"><clusternodes><clusternode name="node1" nodeid="1"/></clusternodes></cluster>`, nil, now)
+	c := NewCore(Self{Node: 1, RunID: "boot"}, `<cluster name="c" config_version="1"><clusternodes><clusternode name="node1" nodeid="1"/></clusternodes></cluster>`, nil, now)
 	if got := c.Stalled(now); got != 0 {
 		t.Errorf("a daemon that has just begun has stalled for %v", got)
 	}
-	hearItself(c, now)
+	receiveOwnMessage(c, now)
 	bound := c.timeouts().Stale
 	for _, tt := range []struct {
 		age  time.Duration
@@ -96,12 +96,12 @@ func TestOldPicture(t *testing.T) {
 // has seen the same for a while.
 func TestLeavesOnce(t *testing.T) {
 	now := time.Now()
-	c := NewCore(Self{Node: 1, Boot: "boot"}, `<cluster name="c" config_version="1"><clusternodes><clusternode name="node1" nodeid="1"/>`+
+	c := NewCore(Self{Node: 1, RunID: "boot"}, `<cluster name="c" config_version="1"><clusternodes><clusternode name="node1" nodeid="1"/>`+
 		`<clusternode name="node2" nodeid="2"/><clusternode name="node3" nodeid="3"/></clusternodes></cluster>`, nil, now)
-	hearItself(c, now)
+	receiveOwnMessage(c, now)
 	var told []string
-	look := func(inRing, heard cluster.NodeIDs) {
-		for _, e := range c.Peers(now, inRing, heard) {
+	check := func(inRing, reachable cluster.NodeIDs) {
+		for _, e := range c.Peers(now, inRing, reachable) {
 			switch e := e.(type) {
 			case Log:
 				told = append(told, e.Text)
@@ -111,21 +111,21 @@ func TestLeavesOnce(t *testing.T) {
 		}
 		now = now.Add(timing.PeerPoll)
 	}
-	look(nil, cluster.NodeIDs{3}) // as long as a ring may still come
+	check(nil, cluster.NodeIDs{3}) // as long as a ring may still come
 	if told != nil {
 		t.Errorf("before the bound: %q", told)
 	}
 	now = now.Add(c.timeouts().Stale)
 	for range timing.PeerSamples - 1 {
-		look(nil, cluster.NodeIDs{3})
+		check(nil, cluster.NodeIDs{3})
 	}
-	look(cluster.NodeIDs{3}, cluster.NodeIDs{3}) // 3 comes along
+	check(cluster.NodeIDs{3}, cluster.NodeIDs{3}) // 3 comes along
 	for range timing.PeerSamples + 3 {
-		look(nil, cluster.NodeIDs{3})
+		check(nil, cluster.NodeIDs{3})
 	}
-	hearItself(c, now)
-	look(cluster.NodeIDs{2, 3}, cluster.NodeIDs{2, 3})
-	look(cluster.NodeIDs{2, 3}, cluster.NodeIDs{2, 3})
+	receiveOwnMessage(c, now)
+	check(cluster.NodeIDs{2, 3}, cluster.NodeIDs{2, 3})
+	check(cluster.NodeIDs{2, 3}, cluster.NodeIDs{2, 3})
 	deaf := "this node is not in a working quorate membership; unreachable: [node2]; reachable but not members: [node3]"
 	want := []string{deaf, "this node is not in a working quorate membership; unreachable: [node2]", deaf,
 		"stopping corosync so that the other nodes can form a membership: this node cannot reach [node2] but still reaches [node3]; check the cluster network", "leave",

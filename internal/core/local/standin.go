@@ -19,11 +19,11 @@ type StandIn struct {
 	Expected int             // votes set by cman_tool expected; 0 means as in cluster.conf
 	For      time.Duration   // how long the members wait at least
 
-	conf    *conf.Config
-	until   time.Time
-	heard   time.Time // when one of its own messages was delivered last
-	quorate bool      // the latest verdict on Ring
-	ended   string
+	conf         *conf.Config
+	until        time.Time
+	lastReceived time.Time // when one of its own messages was delivered last
+	quorate      bool      // the latest verdict on Ring
+	ended        string
 }
 
 // Begin starts the stand-in. c is the active configuration.
@@ -42,26 +42,26 @@ func (s *StandIn) Enter(ring cluster.RingID, online cluster.NodeIDs) {
 		s.ended = "the other nodes may have formed a membership without this node"
 	case !s.quorate:
 		s.ended = "this node has lost quorum"
-	case lostNodes && mayBeCutOffByPeer(s.conf):
+	case lostNodes && mayBeFabricFencedByPeer(s.conf):
 		s.ended = "the other node may fence this node from its storage"
 	}
 	s.Ring, s.Online, s.quorate = ring, online, s.conf.HasNodeMajority(online)
 }
 
-// mayBeCutOffByPeer reports whether both sides of a split keep quorum and can use fabric fencing.
-func mayBeCutOffByPeer(c *conf.Config) bool {
+// mayBeFabricFencedByPeer reports whether both sides of a split keep quorum and can use fabric fencing.
+func mayBeFabricFencedByPeer(c *conf.Config) bool {
 	bothQuorate := c.TwoNode || c.QuorumDisk != nil && c.QuorumDisk.Optional
 	return bothQuorate && slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return len(n.Unfence) > 0 })
 }
 
-// Heard records that corosync has delivered one of the stand-in's messages, and corosync's verdict on the quorum.
-func (s *StandIn) Heard(now time.Time, quorate bool) {
-	s.heard, s.quorate = now, quorate && (s.Expected > 0 || s.conf.QuorumCounts(s.Online))
+// Received records that corosync has delivered one of the stand-in's messages, and corosync's verdict on the quorum.
+func (s *StandIn) Received(now time.Time, quorate bool) {
+	s.lastReceived, s.quorate = now, quorate && (s.Expected > 0 || s.conf.QuorumCounts(s.Online))
 }
 
 // Feeds reports whether the watchdog should be fed.
 func (s *StandIn) Feeds(now time.Time) bool {
-	return s.Ended(now) == "" && s.quorate && now.Sub(s.heard) <= timing.Derive(s.conf.Timing()).Lease
+	return s.Ended(now) == "" && s.quorate && now.Sub(s.lastReceived) <= timing.Derive(s.conf.Timing()).Lease
 }
 
 // Ended returns why the stand-in will never feed the watchdog again, or "".

@@ -17,10 +17,10 @@ func TestStandInAcrossRings(t *testing.T) {
 		s := StandIn{Ring: cluster.RingID{Node: 1, Seq: 17}, Online: cluster.NodeIDs{1, 2}, For: time.Minute}
 		s.Begin(now, c)
 		s.Enter(cluster.RingID{Node: 1, Seq: 17 + step}, cluster.NodeIDs{1, 2, 3})
-		if s.Heard(now, true); s.Feeds(now) != want {
+		if s.Received(now, true); s.Feeds(now) != want {
 			t.Errorf("after a step of %d, Feeds = %v", step, !want)
 		}
-		if s.Heard(now.Add(time.Minute), true); s.Feeds(now.Add(time.Minute)) {
+		if s.Received(now.Add(time.Minute), true); s.Feeds(now.Add(time.Minute)) {
 			t.Errorf("after a step of %d, the stand-in outlives its time", step)
 		}
 	}

@@ -27,28 +27,28 @@ type rig struct {
 	seq     uint64
 }
 
-func newRig(t testing.TB, nodes, machines int) *rig {
+func newRig(t testing.TB, nodes, vms int) *rig {
 	r := &rig{t: t, cores: map[cluster.NodeID]*Core{}, watched: 1, now: time.Unix(1262304000, 0),
 		running: map[cluster.NodeID][]string{}, defs: map[string]rgmanager.Definition{}, slowest: map[string]time.Duration{}}
-	for i := range machines {
+	for i := range vms {
 		name := fmt.Sprintf("vm:m%04d", i)
 		id := cluster.NodeID(1 + i%nodes)
 		r.running[id] = append(r.running[id], name)
 		r.defs[name] = rgmanager.Definition{XML: "<domain type='kvm'><name>" + name[3:] + "</name>" + strings.Repeat("<device model='virtio' bus='pci' slot='0x07'/>", 100) + "</domain>"}
 	}
-	text := bigConfig(nodes, machines, 1)
+	text := bigConfig(nodes, vms, 1)
 	shared := replica.NewCodec() // of those that are not measured
 	for id := cluster.NodeID(1); id <= cluster.NodeID(nodes); id++ {
 		codec := shared
 		if id == r.watched {
 			codec = replica.NewSmallCodec()
 		}
-		r.cores[id] = NewCore(Self{Node: id, Boot: fmt.Sprint("boot", id), Host: fmt.Sprint("host", id)}, text, codec, r.now)
+		r.cores[id] = NewCore(Self{Node: id, RunID: fmt.Sprint("boot", id), BootID: fmt.Sprint("host", id)}, text, codec, r.now)
 	}
 	return r
 }
 
-func bigConfig(nodes, machines, version int) string {
+func bigConfig(nodes, vms, version int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<cluster name="c" config_version="%d"><clusternodes>`, version)
 	for i := 1; i <= nodes; i++ {
@@ -59,7 +59,7 @@ func bigConfig(nodes, machines, version int) string {
 		fmt.Fprintf(&b, `<fencedevice name="d%d" agent="fence_ipmilan" ipaddr="192.0.2.%d" login="fence" passwd="secret"/>`, i, i)
 	}
 	b.WriteString("</fencedevices><rm>\n")
-	for i := range machines {
+	for i := range vms {
 		fmt.Fprintf(&b, "  <vm name=\"m%04d\" migrate=\"live\" max_restarts=\"3\" restart_expire_time=\"600\" recovery=\"relocate\"/>\n", i)
 	}
 	b.WriteString("</rm></cluster>")
@@ -92,18 +92,18 @@ func (r *rig) carryOut(id cluster.NodeID, e Effect) {
 				p.Definitions[name] = r.defs[name]
 			}
 			ev = p
-		case Look:
-			machines := map[string]cluster.VM{}
+		case Poll:
+			vms := map[string]cluster.VM{}
 			for _, name := range r.running[id] {
-				machines[name[3:]] = cluster.VM{Name: name[3:], Running: true, State: "running"}
+				vms[name[3:]] = cluster.VM{Name: name[3:], Running: true, State: "running"}
 			}
-			ev = Looked{Machines: machines}
+			ev = Polled{VMs: vms}
 		case Check:
 			ev = Checked{Health: cluster.Health{OK: true}}
 		case rgmanager.Find:
 			var f rgmanager.Found
 			for _, q := range a.Services {
-				f.Services = append(f.Services, rgmanager.Sighting{Op: q.Op, Running: slices.Contains(r.running[id], q.Service)})
+				f.Services = append(f.Services, rgmanager.FindResult{Op: q.Op, Running: slices.Contains(r.running[id], q.Service)})
 			}
 			ev = f
 		case rgmanager.Start:
@@ -201,9 +201,9 @@ func (r *rig) pass(d time.Duration) {
 // it back, and is given a new configuration: no single step of a loop may take
 // so long that others would notice.
 func BenchmarkSteps(b *testing.B) {
-	const nodes, machines = 16, 2000
+	const nodes, vms = 16, 2000
 	for b.Loop() {
-		r := newRig(b, nodes, machines)
+		r := newRig(b, nodes, vms)
 		r.view(nil, slices.Sorted(maps.Keys(r.cores))...)
 		r.pass(130 * time.Second)
 		r.phase(b, "forming and idle")
@@ -211,7 +211,7 @@ func BenchmarkSteps(b *testing.B) {
 		delete(r.cores, 16)
 		r.view(map[cluster.NodeID]cluster.Reason{16: cluster.ProcessDied})
 		r.pass(2 * time.Second)
-		r.cores[16] = NewCore(Self{Node: 16, Boot: "again", Host: "host16"}, bigConfig(nodes, machines, 1), replica.NewSmallCodec(), r.now)
+		r.cores[16] = NewCore(Self{Node: 16, RunID: "again", BootID: "host16"}, bigConfig(nodes, vms, 1), replica.NewSmallCodec(), r.now)
 		r.view(nil, 16)
 		r.pass(10 * time.Second)
 		r.phase(b, "restart of a cmand")
@@ -219,14 +219,14 @@ func BenchmarkSteps(b *testing.B) {
 		r.watched = 16
 		delete(r.cores, 16)
 		r.view(map[cluster.NodeID]cluster.Reason{16: cluster.ProcessDied})
-		r.cores[16] = NewCore(Self{Node: 16, Boot: "and again", Host: "host16"}, bigConfig(nodes, machines, 1), replica.NewSmallCodec(), r.now)
+		r.cores[16] = NewCore(Self{Node: 16, RunID: "and again", BootID: "host16"}, bigConfig(nodes, vms, 1), replica.NewSmallCodec(), r.now)
 		r.view(nil, 16)
 		r.pass(10 * time.Second)
 		r.phase(b, "own restart")
 		r.watched = 1
 
 		_, effects, ok := r.cores[2].Request(r.now, func(id string) rgmanager.Event {
-			return rgmanager.Proposed{ID: id, From: 2, At: r.now.UnixMilli(), By: "root", Text: bigConfig(nodes, machines, 2)}
+			return rgmanager.Proposed{ID: id, From: 2, At: r.now.UnixMilli(), By: "root", Text: bigConfig(nodes, vms, 2)}
 		})
 		if !ok {
 			b.Fatal("no machine")

@@ -20,7 +20,7 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 	case !a.Hard:
 	case a.Guarded && job != nil:
 		about.Cause = job.Why.String()
-	case m.CutOff(c.local):
+	case m.FabricFenced(c.local):
 		about.Cause = "this node has been fenced from its storage"
 	case c.isolation.stopping:
 		about.Cause = "corosync delivers no messages"

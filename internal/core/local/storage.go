@@ -30,7 +30,7 @@ func (c *Core) SetStorage(now time.Time, report cluster.Storage) []Effect {
 	c.self.Storage = &report
 	c.syncStorage()
 	c.depart()
-	c.patience()
+	c.setLeaveDeadline()
 	return c.end()
 }
 
@@ -40,7 +40,7 @@ func (c *Core) syncStorage() {
 	// Redact before comparing; otherwise the report never matches the replicated copy and is resent forever.
 	report.Reason = c.Conf().Secrets.Redact(report.Reason)
 	if m != nil && m.Member(c.local).Incarnation != 0 && !m.Storage(c.local).Equal(report) {
-		c.multicast(rgmanager.StorageChanged{Node: c.local, At: c.stamp(), Storage: report})
+		c.multicast(rgmanager.StorageChanged{Node: c.local, At: c.timestamp(), Storage: report})
 	}
 }
 
@@ -53,7 +53,7 @@ func (c *Core) awaitStorageStop() bool {
 	if !c.stoppingStorage {
 		c.stoppingStorage, c.leaveBy = true, time.Time{}
 	}
-	if c.host && c.leaveBy.IsZero() {
+	if c.hostShutdown && c.leaveBy.IsZero() {
 		c.leaveBy = c.now.Add(storageShutdownTimeout)
 	}
 	return true
@@ -64,7 +64,7 @@ func (c *Core) awaitStorageStop() bool {
 func (c *Core) LimitStorageStop() {
 	// Record the shutdown even if the storage stop has not begun: a leaving node may first remain a member so
 	// that the other nodes keep quorum.
-	c.host = c.host || c.leaving
+	c.hostShutdown = c.hostShutdown || c.leaving
 	if c.stoppingStorage {
 		c.awaitStorageStop()
 	}
@@ -73,9 +73,9 @@ func (c *Core) LimitStorageStop() {
 // StorageDemand returns whether this node's shared storage may start, must wait or must stop, and which DLM
 // lockspaces the members have.
 func (c *Core) StorageDemand(now time.Time) cluster.StorageDemand {
-	demand := cluster.StorageDemand{Wait: "waiting for quorum", Leave: c.stoppingStorage, Shutdown: c.host}
+	demand := cluster.StorageDemand{Wait: "waiting for quorum", Leave: c.stoppingStorage, Shutdown: c.hostShutdown}
 	m := c.replica.Manager()
-	if m == nil || !c.InStep() || !c.hears(now) {
+	if m == nil || !c.InStep() || !c.isReceiving(now) {
 		return demand
 	}
 	demand.Leave = demand.Leave || m.StopsStorage(c.local)

@@ -47,7 +47,7 @@ type Task struct {
 	// replaced is set on a Stop that a hard Stop supersedes. The hard Stop reports the result for both.
 	replaced bool
 	aborted  bool // whether Core.abortMigrations has canceled this task
-	records  map[string]rgmanager.Record
+	records  map[string]rgmanager.Ownership
 	// unverified is set on a power Fence until its victim is known to have stopped sending packets.
 	unverified bool
 }
@@ -215,7 +215,7 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 		}
 	case rgmanager.Stop:
 		if d, ok := ev.(rgmanager.Done); ok && d.Error != "" {
-			if c.lookAgain(); t.replaced {
+			if c.pollAgain(); t.replaced {
 				ev = nil
 			}
 		}
@@ -233,7 +233,7 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 		}
 	}
 	if ev != nil {
-		c.multicast(c.stamped(t.Action, ev))
+		c.multicast(c.withOrigin(t.Action, ev))
 	}
 	c.depart()
 }
@@ -242,13 +242,13 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 // such a task.
 func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 	switch a := t.Action.(type) {
-	case Look:
-		if seen, ok := ev.(Looked); ok && c.looking[a.Machine] == t {
-			delete(c.looking, a.Machine)
-			c.looked(t, seen)
+	case Poll:
+		if seen, ok := ev.(Polled); ok && c.polling[a.VM] == t {
+			delete(c.polling, a.VM)
+			c.polled(t, seen)
 		}
-	case Listen:
-		if l, ok := ev.(Listened); ok {
+	case CheckReachable:
+		if l, ok := ev.(ReachabilityChecked); ok {
 			c.listened(a, l)
 		}
 	case Check:
@@ -300,11 +300,11 @@ func (a Compute) Node() cluster.NodeID { return a.On }
 
 func (a Compute) String() string { return "compute " + a.Name }
 
-// stamped adds the node, time and operation to the result of an action.
-func (c *Core) stamped(a rgmanager.Action, ev rgmanager.Event) rgmanager.Event {
+// withOrigin adds the node, time and operation to the result of an action.
+func (c *Core) withOrigin(a rgmanager.Action, ev rgmanager.Event) rgmanager.Event {
 	switch ev := ev.(type) {
 	case rgmanager.Done:
-		ev.Node, ev.At, ev.Quiet = c.local, c.stamp(), rgmanager.Quiet(a)
+		ev.Node, ev.At, ev.Quiet = c.local, c.timestamp(), rgmanager.Quiet(a)
 		switch a := a.(type) {
 		case rgmanager.Start:
 			ev.Op = a.Op
@@ -321,17 +321,17 @@ func (c *Core) stamped(a rgmanager.Action, ev rgmanager.Event) rgmanager.Event {
 		}
 		return ev
 	case rgmanager.Found:
-		ev.Node, ev.At, ev.Quiet = c.local, c.stamp(), rgmanager.Quiet(a)
+		ev.Node, ev.At, ev.Quiet = c.local, c.timestamp(), rgmanager.Quiet(a)
 		return ev
 	case rgmanager.Probed:
-		ev.Node, ev.At = c.local, c.stamp()
+		ev.Node, ev.At = c.local, c.timestamp()
 		ev.Storage = c.storageReport()
 		return ev
 	case rgmanager.Fenced:
-		ev.At = c.stamp()
+		ev.At = c.timestamp()
 		return ev
 	case rgmanager.Unfenced:
-		ev.At = c.stamp()
+		ev.At = c.timestamp()
 		return ev
 	}
 	return ev

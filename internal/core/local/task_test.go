@@ -12,7 +12,7 @@ import (
 // TestAgentThatWasEnded has a fencing end without an event, as one does that
 // was cancelled: the cluster must hear that it is not under way any more.
 func TestAgentThatWasEnded(t *testing.T) {
-	c := NewCore(Self{Node: 1, Boot: "boot"}, `<cluster name="c" config_version="1"><clusternodes>`+
+	c := NewCore(Self{Node: 1, RunID: "boot"}, `<cluster name="c" config_version="1"><clusternodes>`+
 		`<clusternode name="node1" nodeid="1"/><clusternode name="node2" nodeid="2"/></clusternodes></cluster>`, nil, time.Now())
 	for _, stopped := range []bool{false, true} { // by a StopFencing
 		told, task := false, &Task{Action: rgmanager.Fence{On: 1, Victim: 2}}
@@ -32,7 +32,7 @@ func TestAgentThatWasEnded(t *testing.T) {
 // TestProbeWaits has a node asked what it runs while it starts something: the answer would
 // be out of date at once.
 func TestProbeWaits(t *testing.T) {
-	c := NewCore(Self{Node: 1, Boot: "boot"}, `<cluster name="c" config_version="1"><clusternodes>`+
+	c := NewCore(Self{Node: 1, RunID: "boot"}, `<cluster name="c" config_version="1"><clusternodes>`+
 		`<clusternode name="node1" nodeid="1"/></clusternodes><rm><vm name="a"/></rm></cluster>`, nil, time.Now())
 	asked := func(effects []Effect) bool {
 		return slices.ContainsFunc(effects, func(e Effect) bool {
@@ -57,7 +57,7 @@ func TestProbeWaits(t *testing.T) {
 
 // A fencing that waits for a slow disk must not begin after the manager has canceled it.
 func TestCanceledFencingDoesNotBegin(t *testing.T) {
-	c := NewCore(Self{Node: 1, Boot: "boot"}, bigConfig(2, 0, 1), nil, time.Now())
+	c := NewCore(Self{Node: 1, RunID: "boot"}, bigConfig(2, 0, 1), nil, time.Now())
 	fences := func(e Effect) bool {
 		t, ok := e.(*Task)
 		return ok && t.Action == rgmanager.Fence{On: 1, Victim: 2}
@@ -76,7 +76,7 @@ func TestCanceledFencingDoesNotBegin(t *testing.T) {
 
 // The canceled shutdown fails, but only the hard stop that replaces it has a result.
 func TestReplacedStopIsNoFailure(t *testing.T) {
-	c := NewCore(Self{Node: 1, Boot: "boot"}, bigConfig(2, 1, 1), nil, time.Now())
+	c := NewCore(Self{Node: 1, RunID: "boot"}, bigConfig(2, 1, 1), nil, time.Now())
 	reports := func(e Effect) bool {
 		s, ok := e.(Send)
 		return ok && strings.Contains(string(s.Data), "interrupted")

@@ -22,7 +22,7 @@ type timer struct {
 // Next returns when Tick must be called next. Any other call can change that time.
 func (c *Core) Next() time.Time {
 	next := c.heartbeatAt
-	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.lookAt, c.isolationDeadline(), c.leaveBy, c.restart.by} {
+	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.pollAt, c.isolationDeadline(), c.leaveBy, c.restart.by} {
 		if !at.IsZero() && at.Before(next) {
 			next = at
 		}
@@ -52,7 +52,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 	}
 	for _, w := range slices.Clone(c.timers) {
 		if !now.Before(w.at) {
-			c.multicast(rgmanager.Elapsed{Wait: w.id, At: c.stamp(), Quiet: w.quiet})
+			c.multicast(rgmanager.Elapsed{Wait: w.id, At: c.timestamp(), Quiet: w.quiet})
 		}
 	}
 	c.timers = slices.DeleteFunc(c.timers, func(w timer) bool { return !now.Before(w.at) })
@@ -63,14 +63,14 @@ func (c *Core) Tick(now time.Time) []Effect {
 	if due(&c.rewriteAt) {
 		c.queue(c.task(rgmanager.Activate{On: c.local, Text: c.replica.Config(), Version: c.Conf().Version}, configKey))
 	}
-	if due(&c.lookAt) && !c.lostAt.IsZero() {
-		c.look("")
+	if due(&c.pollAt) && !c.lostAt.IsZero() {
+		c.poll("")
 	}
 	if due(&c.leaveBy) {
 		c.leaveTimedOut()
 	}
 	if due(&c.heartbeatAt) {
-		if !c.hears(now) {
+		if !c.isReceiving(now) {
 			// corosync no longer delivers this node's messages, so another member has taken over the fencing.
 			// Cancel the local fence agents, because a late one could fence a node that has rejoined.
 			c.cancelFencing() // Core.Ended reports the operations as failed
@@ -84,7 +84,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.heartbeatAt = c.nextHeartbeat()
 	}
 	if due(&c.checkAt) {
-		c.look("")
+		c.poll("")
 		c.gather()
 		c.requestMissingRecords()
 		c.checkAt = now.Add(c.Conf().StatusPollInterval)

@@ -13,23 +13,23 @@ import (
 // For a victim outside the membership, the fencing node holds the result back until the
 // victim stops sending on the cluster network.
 
-// Listen checks whether the victim of a fence operation sends packets.
-type Listen struct {
+// CheckReachable checks whether the victim of a fence operation sends packets.
+type CheckReachable struct {
 	rgmanager.Fence
 	result   *rgmanager.Fenced // the success that is held back; nil while the agent runs
 	deadline time.Time         // when the victim must have stopped sending
 }
 
 // AfterAgent reports whether the fence agent has already reported success.
-func (a Listen) AfterAgent() bool { return a.result != nil }
+func (a CheckReachable) AfterAgent() bool { return a.result != nil }
 
-func (a Listen) String() string { return fmt.Sprintf("listen for node %d", a.Victim) }
+func (a CheckReachable) String() string { return fmt.Sprintf("listen for node %d", a.Victim) }
 
-// Listened is the result of a Listen.
-type Listened struct {
-	rgmanager.Event // always nil; the result is never multicast
-	Member, Heard   bool
-	Err             error
+// ReachabilityChecked is the result of a CheckReachable.
+type ReachabilityChecked struct {
+	rgmanager.Event   // always nil; the result is never multicast
+	Member, Reachable bool
+	Err               error
 }
 
 // beginFence runs a fence method. It checks for packets from the victim while the agent runs, because a dead
@@ -41,7 +41,7 @@ func (c *Core) beginFence(a rgmanager.Fence) {
 	c.fencing[a.Op] = t
 	c.start(t)
 	if t.unverified {
-		c.start(c.task(Listen{Fence: a}, ""))
+		c.start(c.task(CheckReachable{Fence: a}, ""))
 	}
 }
 
@@ -52,23 +52,23 @@ func (c *Core) holdForVerification(t *Task, a rgmanager.Fence, ev rgmanager.Even
 	if !ok || result.Error != "" || !t.unverified || c.fencing[a.Op] != t {
 		return false
 	}
-	c.start(c.task(Listen{Fence: a, result: &result, deadline: c.now.Add(c.timeouts().Confirm)}, ""))
+	c.start(c.task(CheckReachable{Fence: a, result: &result, deadline: c.now.Add(c.timeouts().Confirm)}, ""))
 	return true
 }
 
-// listened handles the result of a Listen. An error from corosync never counts as proof that the victim has
+// listened handles the result of a CheckReachable. An error from corosync never counts as proof that the victim has
 // stopped sending.
-func (c *Core) listened(a Listen, l Listened) {
+func (c *Core) listened(a CheckReachable, l ReachabilityChecked) {
 	t := c.fencing[a.Op]
 	if t == nil {
 		return // the fence operation was cancelled
 	}
 	if a.result == nil {
-		t.unverified = l.Err != nil || l.Heard
+		t.unverified = l.Err != nil || l.Reachable
 		return
 	}
 	result := *a.result
-	if mayRunOutside := l.Err != nil || l.Heard && !l.Member; mayRunOutside {
+	if mayRunOutside := l.Err != nil || l.Reachable && !l.Member; mayRunOutside {
 		if c.now.Before(a.deadline) {
 			c.start(c.task(a, ""))
 			return
@@ -83,5 +83,5 @@ func (c *Core) listened(a Listen, l Listened) {
 		c.log(LevelWarn, "fencing failed", "node", a.Victim, "err", result.Error)
 	}
 	delete(c.fencing, a.Op)
-	c.multicast(c.stamped(a.Fence, result))
+	c.multicast(c.withOrigin(a.Fence, result))
 }

@@ -10,12 +10,12 @@ import (
 )
 
 func TestFenceVerification(t *testing.T) {
-	silent, sending, member := Listened{}, Listened{Heard: true}, Listened{Heard: true, Member: true}
-	unknown := Listened{Err: errors.New("corosync hangs")}
+	silent, sending, member := ReachabilityChecked{}, ReachabilityChecked{Reachable: true}, ReachabilityChecked{Reachable: true, Member: true}
+	unknown := ReachabilityChecked{Err: errors.New("corosync hangs")}
 	for _, tt := range []struct {
 		name          string
 		fabric        bool
-		during, after Listened // the run of the agent
+		during, after ReachabilityChecked // the run of the agent
 		failure       string
 	}{
 		{"dead, then rebooted", false, silent, sending, ""},
@@ -30,8 +30,8 @@ func TestFenceVerification(t *testing.T) {
 		fence := rgmanager.Fence{Op: rgmanager.Op{N: 1}, On: 1, Victim: 2, Fabric: tt.fabric}
 		c.execute(fence)
 		begun := c.end()
-		for _, listen := range begun[1:] {
-			c.Ended(now, listen.(*Task), tt.during)
+		for _, check := range begun[1:] {
+			c.Ended(now, check.(*Task), tt.during)
 		}
 		var sent []string
 		for effects := c.Ended(now, begun[0].(*Task), rgmanager.Fenced{Op: fence.Op, Victim: 2}); len(effects) > 0; effects = effects[1:] {

@@ -107,7 +107,7 @@ func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 			}
 		case rgmanager.RecordsReported:
 			if ev.Node == c.local && ev.Key != nil {
-				c.look("")
+				c.poll("")
 			} else if ev.Node == c.local {
 				c.records.reports.inFlight = false
 			}

@@ -47,7 +47,7 @@ type Node struct {
 	Rival         string      // a service on the node that conflicts through exclusive=, if any
 	AwaitsLibvirt bool        // the service has a VM, and libvirtd has not reported yet
 	Fitness       Fitness
-	NoRoom        reason.Code // NoMemory or AntiAffinity, if the service does not fit
+	NoCapacity    reason.Code // NoMemory or AntiAffinity, if the service does not fit
 }
 
 // Verdict says whether a service may run on a node, and why.
@@ -55,7 +55,7 @@ type Verdict struct {
 	Node  cluster.NodeID
 	Score Score
 	Rival string      // a service on the node that conflicts through exclusive=, if any
-	Full  bool        // the node is rejected only because of Node.NoRoom
+	Full  bool        // the node is rejected only because of Node.NoCapacity
 	Rule  reason.Code // the first rule that rejects the node or lowers its score, if any
 }
 
@@ -78,8 +78,8 @@ func Fit(s Service, n Node, online cluster.NodeIDs) Verdict {
 		v.Score, v.Rule = Illegal, NoLibvirt
 	case n.Fitness == Hanging:
 		v.Score, v.Rule = Illegal, NotReady
-	case n.NoRoom != "":
-		v.Score, v.Rule, v.Full = Illegal, n.NoRoom, true
+	case n.NoCapacity != "":
+		v.Score, v.Rule, v.Full = Illegal, n.NoCapacity, true
 	}
 	v.Rule = cmp.Or(n.Unavailable, v.Rule)
 	return v

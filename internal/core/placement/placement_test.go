@@ -65,10 +65,10 @@ func TestFitNamesTheFirstRule(t *testing.T) {
 		full bool
 	}{
 		{Node{Fitness: Failing}, "", false},
-		{Node{NoRoom: NoMemory}, NoMemory, true},
-		{Node{NoRoom: NoMemory, Fitness: Hanging}, NotReady, false},
+		{Node{NoCapacity: NoMemory}, NoMemory, true},
+		{Node{NoCapacity: NoMemory, Fitness: Hanging}, NotReady, false},
 		{Node{Fitness: Hanging, AwaitsLibvirt: true}, NoLibvirt, false},
-		{Node{NoRoom: NoMemory, Rival: "vm:b"}, Exclusive, false},
+		{Node{NoCapacity: NoMemory, Rival: "vm:b"}, Exclusive, false},
 		{Node{Rival: "vm:b", Unavailable: "drained"}, "drained", false},
 	} {
 		tt.node.ID = 1
@@ -84,7 +84,7 @@ func TestDomainChoosesAmongTheShortlist(t *testing.T) {
 	for want, first := range map[reason.Code]host{
 		NotReady:     {Node: Node{Fitness: Lacking}},
 		AntiAffinity: {peers: 1},
-		NoMemory:     {Node: Node{NoRoom: NoMemory}},
+		NoMemory:     {Node: Node{NoCapacity: NoMemory}},
 	} {
 		rate := Rate(s, hosts{1: first}, three)
 		if rate(1).Rule != want || rate(2).Score != Best {

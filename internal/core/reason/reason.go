@@ -21,13 +21,13 @@ type Reason struct {
 // Code identifies a message. Codes and their arguments are part of the protocol.
 type Code string
 
-// wording has the message for each code. It is written only during initialization.
-var wording = map[Code]string{}
+// messages has the message for each code. It is written only during initialization.
+var messages = map[Code]string{}
 
 // Define registers the wording of a code, in which {0} to {9} stand for the arguments.
 // Only the initializer of a package-level variable may call it.
 func Define(c Code, text string) Code {
-	wording[c] = text
+	messages[c] = text
 	return c
 }
 
@@ -67,7 +67,7 @@ func (r Reason) IsZero() bool { return r.Code == "" && r.Text == "" }
 
 // String returns the wording. A code that this release does not know prints as itself.
 func (r Reason) String() string {
-	out, rest := r.Text, cmp.Or(wording[r.Code], string(r.Code))
+	out, rest := r.Text, cmp.Or(messages[r.Code], string(r.Code))
 	for {
 		before, after, _ := strings.Cut(rest, "{")
 		if out += before; len(after) < 2 {

@@ -10,7 +10,7 @@ func TestClaim(t *testing.T) {
 		"with the highest version":   {{Epoch: 5, Version: 2}, {Epoch: 5, Version: 1, Stateful: true, Applied: 9}},
 		"whatever was promised":      {{Epoch: 5, Version: 2}, {Epoch: 5, Version: 1, Promised: 7, Stateful: true}},
 		"of the latest promised":     {{Epoch: 5, Version: 2, Promised: 6}, {Epoch: 5, Version: 2, Promised: 5, Stateful: true}},
-		"that has its storage":       {{Epoch: 5, Version: 2, Applied: 6}, {Epoch: 5, Version: 2, Applied: 7, CutOff: true}},
+		"that has its storage":       {{Epoch: 5, Version: 2, Applied: 6}, {Epoch: 5, Version: 2, Applied: 7, FabricFenced: true}},
 		"that has a manager":         {{Epoch: 5, Version: 2, Stateful: true}, {Epoch: 5, Version: 2}},
 		"that has seen most":         {{Epoch: 5, Version: 2, Applied: 7}, {Epoch: 5, Version: 2, Applied: 6}},
 		"with the lowest number":     {{}, {Node: 1}},

@@ -32,7 +32,7 @@ func (s Silent) Evict() Message {
 // member with the lowest ID evicts every silent member. The others evict only those with an ID below that
 // member's. A node that does not receive its own messages evicts nobody, because the fault may be its own.
 func (r *Replica) Silent(now time.Time) []Silent {
-	if !r.InStep() || now.Sub(r.heard[r.local]) > 2*HeartbeatInterval {
+	if !r.InStep() || now.Sub(r.lastReceived[r.local]) > 2*HeartbeatInterval {
 		r.alone = now
 		return nil
 	}
@@ -40,7 +40,7 @@ func (r *Replica) Silent(now time.Time) []Silent {
 	judge := true
 	for _, id := range r.view.Members {
 		incarnation := r.manager.Member(id).Incarnation
-		last := r.heard[id]
+		last := r.lastReceived[id]
 		if last.Before(r.alone) {
 			last = r.alone // count only the time in which this node could receive
 		}
@@ -55,5 +55,5 @@ func (r *Replica) Silent(now time.Time) []Silent {
 	return silent
 }
 
-// LastHeard returns when the latest message from a node was delivered, or the zero time if none was.
-func (r *Replica) LastHeard(node cluster.NodeID) time.Time { return r.heard[node] }
+// LastReceived returns when the latest message from a node was delivered, or the zero time if none was.
+func (r *Replica) LastReceived(node cluster.NodeID) time.Time { return r.lastReceived[node] }

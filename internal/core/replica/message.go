@@ -13,18 +13,18 @@ import (
 
 // Message is the JSON message that replicas multicast.
 type Message struct {
-	Hello    *hello          `json:",omitempty"`
-	Event    json.RawMessage `json:",omitempty"` // encoded by rgmanager.EncodeEvent
-	Since    int             `json:",omitempty"` // protocol version that introduced Event; 0 if all support it
-	Snapshot *snapshot       `json:",omitempty"`
-	Proceed  *proceed        `json:",omitempty"`
-	Audit    *audit          `json:",omitempty"`
-	Resync   *resync         `json:",omitempty"`
-	Progress json.RawMessage `json:",omitempty"` // progress of an operation, for the daemons; the manager does not see it
-	Aside    json.RawMessage `json:",omitempty"` // other data for the daemons; also passed on during a view change
-	Evict    *evict          `json:"Expel,omitempty"`
-	Echo     string          `json:",omitempty"` // ID of a request; its sender multicasts the request only after corosync has delivered this message
-	Beat     rgmanager.Time  `json:",omitempty"` // the sender's clock; a message with only this field is a heartbeat
+	Hello        *hello          `json:",omitempty"`
+	Event        json.RawMessage `json:",omitempty"` // encoded by rgmanager.EncodeEvent
+	Since        int             `json:",omitempty"` // protocol version that introduced Event; 0 if all support it
+	Snapshot     *snapshot       `json:",omitempty"`
+	Proceed      *proceed        `json:",omitempty"`
+	Audit        *audit          `json:",omitempty"`
+	Resync       *resync         `json:",omitempty"`
+	Progress     json.RawMessage `json:",omitempty"`      // progress of an operation, for the daemons; the manager does not see it
+	Unreplicated json.RawMessage `json:"Aside,omitempty"` // other data for the daemons; also passed on during a view change
+	Evict        *evict          `json:"Expel,omitempty"`
+	Echo         string          `json:",omitempty"` // ID of a request; its sender multicasts the request only after corosync has delivered this message
+	Beat         rgmanager.Time  `json:",omitempty"` // the sender's clock; a message with only this field is a heartbeat
 
 	event rgmanager.Event // the decoded Event; nil if err is set
 	err   error
@@ -101,8 +101,8 @@ func (c *Codec) Decode(data []byte) (*Message, error) {
 
 // hello is the message in which a member describes its state during a view change.
 type hello struct {
-	Key  string // identifies the view change
-	Boot string // ID of the sender's cmand run
+	Key   string // identifies the view change
+	RunID string `json:"Boot"` // ID of the sender's cmand run
 	rgmanager.Member
 	LastOp  uint64 // the highest operation number (rgmanager.Op.N) that the sender has seen
 	Oldest  int    `json:"State"`      // oldest protocol version that the sender supports
@@ -112,25 +112,25 @@ type hello struct {
 	Config  string // the sender's cluster.conf; set only if Blank
 	Version int    // the active config_version, or that of Config
 	epoch.Epochs
-	Expected int    // expected votes set by cman_tool expected; 0 means as in cluster.conf
-	Chain    []byte // the sender's hash of all deliveries, in order (Replica.digest)
-	Applied  uint64 // number of events that the sender's manager has applied
-	Quorate  bool   // the sender had quorum until this view
-	Unclean  bool   `json:"Wary"`       // the sender's host went down before cmand had left the cluster
-	CutOff   bool   `json:",omitempty"` // the sender knows that it is fabric-fenced
-	InForce  bool   `json:",omitempty"` // Version was active in the sender's latest quorum
+	Expected     int    // expected votes set by cman_tool expected; 0 means as in cluster.conf
+	Chain        []byte // the sender's hash of all deliveries, in order (Replica.digest)
+	Applied      uint64 // number of events that the sender's manager has applied
+	Quorate      bool   // the sender had quorum until this view
+	Unclean      bool   `json:"Wary"`              // the sender's host went down before cmand had left the cluster
+	FabricFenced bool   `json:"CutOff,omitempty"`  // the sender knows that it is fabric-fenced
+	ConfigActive bool   `json:"InForce,omitempty"` // Version was active in the sender's latest quorum
 
 	Intent rgmanager.Intent `json:",omitzero"`  // the administrators' settings on the sender's disk; omitted by members of a running cluster
 	Warm   bool             `json:",omitempty"` // the sender has stored Intent since its host booted
 
-	Recalled rgmanager.Recollection `json:",omitzero"` // what the sender has stored about its latest quorum; set only if Blank
+	LastKnown rgmanager.LastKnown `json:"Recalled,omitzero"` // what the sender has stored about its latest quorum; set only if Blank
 }
 
 func (h hello) versions() Versions { return Versions{h.Oldest, max(h.Oldest, h.Newest)} }
 
 // claim returns the sender's Claim, which ranks how current its state is. id is the sender's node ID.
 func (h hello) claim(id cluster.NodeID) Claim {
-	return Claim{Live: !h.Blank && h.Quorate, Epoch: h.Epoch, Version: h.Version, InForce: h.InForce, Promised: h.Promised, CutOff: h.CutOff, Stateful: !h.Blank, Applied: h.Applied, Node: id}
+	return Claim{Live: !h.Blank && h.Quorate, Epoch: h.Epoch, Version: h.Version, ConfigActive: h.ConfigActive, Promised: h.Promised, FabricFenced: h.FabricFenced, Stateful: !h.Blank, Applied: h.Applied, Node: id}
 }
 
 // restarted returns the sender as a Member with incarnation 0. The manager then treats that member as a new

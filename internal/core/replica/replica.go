@@ -62,8 +62,8 @@ type Replica struct {
 	making     []string                  // keys of the snapshots that this node is encoding for members of this view
 	audited    audit                     // the manager's hash and event count at the latest check for diverged replicas
 
-	heard map[cluster.NodeID]time.Time // when the latest message of each member was delivered
-	alone time.Time                    // until this time, this node may have missed heartbeats
+	lastReceived map[cluster.NodeID]time.Time // when the latest message of each member was delivered
+	alone        time.Time                    // until this time, this node may have missed heartbeats
 
 	codec *Codec
 	out   Output
@@ -72,47 +72,47 @@ type Replica struct {
 // Self is the information about this node that its replica sends to the other members.
 type Self struct {
 	rgmanager.Member
-	Boot     string                 // ID that changes each time cmand starts
-	Intent   rgmanager.Intent       // the administrators' settings, such as disabled services, as last stored here
-	Warm     bool                   // Intent was stored since the host booted
-	Unclean  bool                   // this host went down before cmand had left the cluster
-	Recalled rgmanager.Recollection // what this node has stored about its latest quorum
-	Epochs   epoch.Epochs           // the epochs read from disk
-	Expected int                    // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
-	InForce  bool                   // this node's cluster.conf was active in its latest quorum
-	Versions                        // lets tests imitate another release; zero means Spoken()
+	RunID        string              // ID that changes each time cmand starts
+	Intent       rgmanager.Intent    // the administrators' settings, such as disabled services, as last stored here
+	Warm         bool                // Intent was stored since the host booted
+	Unclean      bool                // this host went down before cmand had left the cluster
+	LastKnown    rgmanager.LastKnown // what this node has stored about its latest quorum
+	Epochs       epoch.Epochs        // the epochs read from disk
+	Expected     int                 // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
+	ConfigActive bool                // this node's cluster.conf was active in its latest quorum
+	Versions                         // lets tests imitate another release; zero means Spoken()
 }
 
 func (s Self) versions() Versions { return cmp.Or(s.Versions, Spoken()) }
 
 // Output is the result of a call. The caller must act on the fields in the order of their declaration.
 type Output struct {
-	Warn     []string           // warnings for the log
-	Fatal    error              // this node cannot remain a member; ignore the fields below
-	Reset    bool               // the manager was discarded; abandon the operations that it began
-	Config   string             // if not empty, a cluster.conf to store durably before acting on the fields below
-	Epochs   epoch.Epochs       // if not zero, the epochs of a new or newly established quorum; store them durably like Config
-	InForce  bool               // a different configuration has become active
-	Send     []Message          // messages to multicast
-	Encoded  []byte             // if not nil, an encoded snapshot to multicast
-	Jobs     []Job              // slow work to run off the event loop; pass the results to Replica.Finished
-	Events   []rgmanager.Event  // events that the manager has applied, for the log
-	Actions  []rgmanager.Action // actions to carry out, including those for other nodes
-	Refused  []rgmanager.Event  // this node's events that were dropped because an older release has joined (ErrNotYet)
-	Loaded   bool               // the manager is new, and may reflect events that this node never applied
-	Progress json.RawMessage    // a member's progress report on an operation, for the daemon
-	Asides   []Aside            // messages for the daemon, which no manager sees
+	Warn            []string           // warnings for the log
+	Fatal           error              // this node cannot remain a member; ignore the fields below
+	Reset           bool               // the manager was discarded; abandon the operations that it began
+	Config          string             // if not empty, a cluster.conf to store durably before acting on the fields below
+	Epochs          epoch.Epochs       // if not zero, the epochs of a new or newly established quorum; store them durably like Config
+	ConfigActivated bool               // a different configuration has become active
+	Send            []Message          // messages to multicast
+	Encoded         []byte             // if not nil, an encoded snapshot to multicast
+	Jobs            []Job              // slow work to run off the event loop; pass the results to Replica.Finished
+	Events          []rgmanager.Event  // events that the manager has applied, for the log
+	Actions         []rgmanager.Action // actions to carry out, including those for other nodes
+	Refused         []rgmanager.Event  // this node's events that were dropped because an older release has joined (ErrNotYet)
+	Loaded          bool               // the manager is new, and may reflect events that this node never applied
+	Progress        json.RawMessage    // a member's progress report on an operation, for the daemon
+	Unreplicated    []Unreplicated     // messages for the daemon, which no manager sees
 }
 
-// Aside is a message between daemons that changes no replicated state, with its sender.
-type Aside struct {
+// Unreplicated is a message between daemons that changes no replicated state, with its sender.
+type Unreplicated struct {
 	From cluster.NodeID
 	Data json.RawMessage
 }
 
 // New returns the replica of a node. config is the text of its cluster.conf, and codec may be nil.
 func New(self Self, config string, codec *Codec) *Replica {
-	return &Replica{local: self.Node, self: self, config: config, epochs: self.Epochs, codec: codec, heard: map[cluster.NodeID]time.Time{}}
+	return &Replica{local: self.Node, self: self, config: config, epochs: self.Epochs, codec: codec, lastReceived: map[cluster.NodeID]time.Time{}}
 }
 
 // Manager returns the manager, or nil if there is none yet. The caller must not modify it.
@@ -143,9 +143,9 @@ func (r *Replica) SetUnfenced() { r.self.Unfenced = true }
 // changes.
 func (r *Replica) SetIntent(i rgmanager.Intent) { r.self.Intent, r.self.Warm = i, true }
 
-// SetAttendance records the state of the nodes in this node's quorum, for its hello in later view changes.
-func (r *Replica) SetAttendance(a rgmanager.Attendance) {
-	r.self.Recalled = rgmanager.Recollection{Attendance: a}
+// SetNodeStates records the state of the nodes in this node's quorum, for its hello in later view changes.
+func (r *Replica) SetNodeStates(a rgmanager.NodeStates) {
+	r.self.LastKnown = rgmanager.LastKnown{NodeStates: a}
 }
 
 // SetExpected records the expected votes that an administrator has set, for this node's hello in later view
@@ -155,7 +155,7 @@ func (r *Replica) SetExpected(votes int) { r.self.Expected = votes }
 // Deliver processes the next message or membership change from corosync.
 func (r *Replica) Deliver(now time.Time, d cluster.Delivery) Output {
 	if d.Message != nil {
-		r.heard[d.Message.From] = now
+		r.lastReceived[d.Message.From] = now
 	}
 	r.out = Output{}
 	r.handle(d)
@@ -168,7 +168,7 @@ func (r *Replica) output() Output {
 	if r.out.Fatal == nil && m != nil {
 		r.remember(m.Epochs())
 	}
-	r.self.InForce = r.self.InForce || m != nil && m.Quorate && r.status == Normal
+	r.self.ConfigActive = r.self.ConfigActive || m != nil && m.Quorate && r.status == Normal
 	return r.out
 }
 
@@ -234,8 +234,8 @@ func (r *Replica) receive(m cluster.Message) {
 		return
 	}
 	switch {
-	case msg.Aside != nil:
-		r.out.Asides = append(r.out.Asides, Aside{m.From, msg.Aside})
+	case msg.Unreplicated != nil:
+		r.out.Unreplicated = append(r.out.Unreplicated, Unreplicated{m.From, msg.Unreplicated})
 	case msg.Hello != nil:
 		r.claimed(m.From, *msg.Hello)
 	case msg.Proceed != nil:
@@ -296,7 +296,7 @@ func (r *Replica) step(ev rgmanager.Event) {
 	_, diskRead := ev.(rgmanager.DiskEpoch)
 	// New expected votes, or the epoch read from the quorum disk, can complete a quorum, so apply the current
 	// view again.
-	if expected || diskRead && !r.manager.StampsDisk() {
+	if expected || diskRead && !r.manager.WritesEpochStamp() {
 		r.membership(rgmanager.View{}, nil)
 	}
 }

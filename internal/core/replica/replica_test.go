@@ -42,7 +42,7 @@ func newBus(t *testing.T, rng *rand.Rand) *bus {
 
 func (b *bus) start(id cluster.NodeID, version int) {
 	b.boots++
-	b.nodes[id] = &busNode{Replica: New(Self{Member: rgmanager.Member{Node: id}, Boot: fmt.Sprint("boot", b.boots)}, fmt.Sprintf(threeNodes, version), nil)}
+	b.nodes[id] = &busNode{Replica: New(Self{Member: rgmanager.Member{Node: id}, RunID: fmt.Sprint("boot", b.boots)}, fmt.Sprintf(threeNodes, version), nil)}
 	b.views()
 }
 
@@ -133,7 +133,7 @@ func (b *bus) take(id cluster.NodeID, out Output) {
 		case rgmanager.Find:
 			ev := rgmanager.Found{Node: id}
 			for _, q := range a.Services {
-				ev.Services = append(ev.Services, rgmanager.Sighting{Op: q.Op})
+				ev.Services = append(ev.Services, rgmanager.FindResult{Op: q.Op})
 			}
 			n.event(b.t, ev)
 		case rgmanager.Start:

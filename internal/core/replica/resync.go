@@ -57,7 +57,7 @@ func (r *Replica) recover(d cluster.Delivery) {
 func (r *Replica) compare(from cluster.NodeID, a audit) {
 	if sameMoment := r.audited.Hash != "" && a.Hash != "" && a.Applied == r.audited.Applied; sameMoment && a.Hash != r.audited.Hash {
 		r.warn("this node's state differs from node %d's; loading a snapshot", from)
-		r.send(Message{Resync: &resync{Key: fmt.Sprintf("resync %s %d", r.self.Boot, r.applied)}})
+		r.send(Message{Resync: &resync{Key: fmt.Sprintf("resync %s %d", r.self.RunID, r.applied)}})
 	}
 	of, applied := r.manager, r.applied
 	r.audited = audit{} // until the new hash is ready

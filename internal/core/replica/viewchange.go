@@ -101,8 +101,8 @@ func (r *Replica) followsDirectly(before, v cluster.View) bool {
 // hello builds this node's hello for the current view change.
 func (r *Replica) hello() *hello {
 	spoken := r.self.versions()
-	h := &hello{Key: r.change.key, Boot: r.self.Boot, Member: r.self.Member, Oldest: spoken.Oldest, Newest: spoken.Newest,
-		Chain: slices.Clone(r.digest[:]), Applied: r.applied, Quorate: r.change.quorate, Unclean: r.self.Unclean, Epochs: r.epochs, Expected: r.self.Expected, InForce: r.self.InForce}
+	h := &hello{Key: r.change.key, RunID: r.self.RunID, Member: r.self.Member, Oldest: spoken.Oldest, Newest: spoken.Newest,
+		Chain: slices.Clone(r.digest[:]), Applied: r.applied, Quorate: r.change.quorate, Unclean: r.self.Unclean, Epochs: r.epochs, Expected: r.self.Expected, ConfigActive: r.self.ConfigActive}
 	if r.manager != nil {
 		h.LastOp = r.manager.LastOp
 	}
@@ -111,14 +111,14 @@ func (r *Replica) hello() *hello {
 		h.Intent, h.Warm = r.self.Intent, r.self.Warm
 	}
 	if h.Blank {
-		h.Config, h.Recalled = r.config, r.self.Recalled
+		h.Config, h.LastKnown = r.config, r.self.LastKnown
 		if c := r.codec.Conf(r.config); c != nil {
 			h.Version, h.Votes = c.Version, c.VotesOf(cluster.NodeIDs{r.local})
 		}
 		return h
 	}
 	c := r.manager.Conf()
-	h.Version, h.Votes, h.CutOff = c.Version, c.VotesOf(cluster.NodeIDs{r.local}), r.manager.CutOff(r.local)
+	h.Version, h.Votes, h.FabricFenced = c.Version, c.VotesOf(cluster.NodeIDs{r.local}), r.manager.FabricFenced(r.local)
 	return h
 }
 
@@ -214,7 +214,7 @@ func (r *Replica) endViewChange() {
 	view := rgmanager.View{Left: change.left, LastOp: change.greatest(func(h hello) uint64 { return h.LastOp }), Unclean: unclean, Lapsed: !first.Blank && !first.Quorate}
 	view.Intent, view.ColdStart = change.newestIntent()
 	if first.Blank {
-		view.Recalled = change.recollections()
+		view.LastKnown = change.lastKnown()
 	}
 	r.membership(view, restarted)
 	backlog := r.backlog
@@ -245,11 +245,11 @@ func (v *viewChange) newestIntent() (newest rgmanager.Intent, coldStart bool) {
 	return newest, coldStart
 }
 
-// recollections returns what each member has stored about its latest quorum.
-func (v *viewChange) recollections() map[cluster.NodeID]rgmanager.Recollection {
-	all := map[cluster.NodeID]rgmanager.Recollection{}
+// lastKnown returns what each member has stored about its latest quorum.
+func (v *viewChange) lastKnown() map[cluster.NodeID]rgmanager.LastKnown {
+	all := map[cluster.NodeID]rgmanager.LastKnown{}
 	for id, h := range v.hellos {
-		all[id] = h.Recalled
+		all[id] = h.LastKnown
 	}
 	return all
 }
@@ -289,7 +289,7 @@ func (r *Replica) compareTo(coordinator cluster.NodeID, change *viewChange) (res
 // snapshotKey returns the key that identifies the snapshot of this view change.
 func (v *viewChange) snapshotKey(coordinator cluster.NodeID) string {
 	h := v.hellos[coordinator]
-	return fmt.Sprintf("%s %s %d", v.key, h.Boot, h.Applied)
+	return fmt.Sprintf("%s %s %d", v.key, h.RunID, h.Applied)
 }
 
 // form creates the manager of a new cluster from the coordinator's hello. It returns false after a fatal
@@ -304,7 +304,7 @@ func (r *Replica) form(first hello) bool {
 	r.manager, r.applied, r.audited = m, 0, audit{}
 	r.out.Loaded = true
 	m.SetEpochs(first.Epochs)
-	m.ExpectedByHand = first.Expected
+	m.ExpectedOverride = first.Expected
 	r.adopt(first.Config)
 	copy(r.digest[:], first.Chain) // all members continue from the same digest
 	return r.out.Fatal == nil
@@ -320,12 +320,12 @@ func (r *Replica) adopt(config string) {
 	if config == r.config {
 		return
 	}
-	r.self.InForce = false
+	r.self.ConfigActive = false
 	if here, there := r.codec.Version(r.config), r.codec.Version(config); here > there {
 		r.warn("the local cluster.conf has config_version %d, but the cluster uses version %d; "+
 			"run ccs_tool update to activate the local file", here, there)
 	} else {
 		r.out.Config = config
 	}
-	r.config, r.out.InForce = config, true
+	r.config, r.out.ConfigActivated = config, true
 }

@@ -35,12 +35,12 @@ func TestFormingWaitsForTheRing(t *testing.T) {
 		}
 	}
 
-	one := New(Self{Member: rgmanager.Member{Node: 1}, Boot: "boot1"}, older, nil)
+	one := New(Self{Member: rgmanager.Member{Node: 1}, RunID: "boot1"}, older, nil)
 	said(1, one.Deliver(now, view(1)), one)
 	if one.manager != nil {
 		t.Fatal("node 1 formed a cluster before node 2, which is in the ring, could say what it has")
 	}
-	two := New(Self{Member: rgmanager.Member{Node: 2}, Boot: "boot2"}, newer, nil)
+	two := New(Self{Member: rgmanager.Member{Node: 2}, RunID: "boot2"}, newer, nil)
 	hello1, hello2 := one.Deliver(now, view(1, 2)), two.Deliver(now, view(1, 2))
 	said(1, hello1, one, two)
 	said(2, hello2, one, two)
@@ -50,7 +50,7 @@ func TestFormingWaitsForTheRing(t *testing.T) {
 		}
 	}
 
-	alone := New(Self{Member: rgmanager.Member{Node: 1}, Boot: "boot1"}, older, nil)
+	alone := New(Self{Member: rgmanager.Member{Node: 1}, RunID: "boot1"}, older, nil)
 	said(1, alone.Deliver(now, view(1)), alone)
 	said(1, alone.Timeout(alone.ViewChange()), alone)
 	if alone.manager == nil {
@@ -58,7 +58,7 @@ func TestFormingWaitsForTheRing(t *testing.T) {
 	}
 
 	alone.manager.LastOp = 500 // what it has begun may still end
-	two = New(Self{Member: rgmanager.Member{Node: 2}, Boot: "boot3"}, newer, nil)
+	two = New(Self{Member: rgmanager.Member{Node: 2}, RunID: "boot3"}, newer, nil)
 	hello1, hello2 = alone.Deliver(now, view(1, 2)), two.Deliver(now, view(1, 2))
 	said(1, hello1, alone, two)
 	said(2, hello2, alone, two)
@@ -76,7 +76,7 @@ func TestUnlistedNodeEnds(t *testing.T) {
 	const with = `<cluster name="a" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes></cluster>`
 	v := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}, Online: cluster.NodeIDs{1, 2}, Members: cluster.NodeIDs{1, 2},
 		Joined: cluster.NodeIDs{1, 2}, Quorate: true}
-	one, two := New(Self{Member: rgmanager.Member{Node: 1}, Boot: "boot1"}, without, nil), New(Self{Member: rgmanager.Member{Node: 2}, Boot: "boot2"}, with, nil)
+	one, two := New(Self{Member: rgmanager.Member{Node: 1}, RunID: "boot1"}, without, nil), New(Self{Member: rgmanager.Member{Node: 2}, RunID: "boot2"}, with, nil)
 	last := map[*Replica]Output{}
 	for from, out := range map[cluster.NodeID]Output{1: one.Deliver(now, cluster.Delivery{View: &v}), 2: two.Deliver(now, cluster.Delivery{View: &v})} {
 		data, err := json.Marshal(out.Send[0])

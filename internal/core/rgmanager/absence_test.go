@@ -44,11 +44,11 @@ func TestTimeoutsStayDuringRestart(t *testing.T) {
 // A ring ID can repeat after a power cut, so only a record of the current boot counts.
 func TestStoredDeparture(t *testing.T) {
 	ring := cluster.RingID{Node: 1, Seq: 8}
-	left := Attendance{Ring: ring, Nodes: map[cluster.NodeID]Presence{2: PresenceLeft}}
+	left := NodeStates{Ring: ring, Nodes: map[cluster.NodeID]Presence{2: PresenceLeft}}
 	for _, rebooted := range []bool{false, true} {
 		m, _ := twoMembers(t, "", `<cman two_node="1" expected_votes="1"/>`)
 		m.Step(View{Ring: ring, Online: cluster.NodeIDs{1}, Members: []Member{{Node: 1}}, Quorate: true,
-			Recalled: map[cluster.NodeID]Recollection{1: {Attendance: left, Rebooted: rebooted}}})
+			LastKnown: map[cluster.NodeID]LastKnown{1: {NodeStates: left, Rebooted: rebooted}}})
 		if m.MustBeFenced(2) != rebooted {
 			t.Errorf("rebooted %v: node2 is %s", rebooted, m.node(2).State)
 		}

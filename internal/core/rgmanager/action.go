@@ -32,7 +32,7 @@ type (
 	// node are batched into one Find. The node answers with Found.
 	Find struct {
 		On       cluster.NodeID
-		Services []Sought
+		Services []FindQuery
 		Quiet    bool // part of an endless retry, so the daemon does not log it
 	}
 
@@ -187,8 +187,8 @@ type (
 	}
 )
 
-// Sought is one of the services that a Find asks about.
-type Sought struct {
+// FindQuery is one of the services that a Find asks about.
+type FindQuery struct {
 	Op      Op
 	Service string // full name
 }

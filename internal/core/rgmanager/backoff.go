@@ -40,8 +40,8 @@ type backoff struct {
 	Reported bool `json:",omitempty"`
 	// Origin is the node on which the VM failed, while its recovery waits for the back-off delay; otherwise 0.
 	// Relocating is set if that recovery is to start the VM on another node.
-	Origin     cluster.NodeID `json:",omitempty"`
-	Relocating bool           `json:",omitempty"`
+	Origin        cluster.NodeID `json:",omitempty"`
+	TryOtherNodes bool           `json:"Relocating,omitempty"`
 }
 
 func (b backoff) delay() time.Duration {
@@ -68,12 +68,12 @@ func (m *Manager) markRetried() {
 }
 
 // hasGuest reports whether a service is a VM or contains one.
-func (s *service) hasGuest() bool { return s.conf.VM != nil || len(s.conf.Machines) > 0 }
+func (s *service) hasGuest() bool { return s.conf.VM != nil || len(s.conf.VMs) > 0 }
 
 // unattended reports whether the manager may begin an automatic operation on a service: the service has no
 // current or queued job, is not frozen, and is not paused by maintenance mode.
 func (m *Manager) unattended(s *service) bool {
-	return s.Job == nil && s.SlotWait == nil && !s.Frozen && !m.paused()
+	return s.Job == nil && s.SlotWait == nil && !s.Frozen && !m.inMaintenance()
 }
 
 func (m *Manager) awaitsRetry(s *service) bool {
@@ -83,7 +83,7 @@ func (m *Manager) awaitsRetry(s *service) bool {
 
 func (m *Manager) awaitsResume(s *service) bool {
 	paused := s.Impairment.pausedByStorage() && m.unattended(s) && len(s.DuplicateOn) == 0
-	return paused && m.node(s.Owner).answers() && !m.suffers(s, s.Owner, isStorageFault)
+	return paused && m.node(s.Owner).hasReported() && !m.hasProblem(s, s.Owner, isStorageFault)
 }
 
 // backoffPurpose returns the purpose and duration of the back-off timer that a service needs. The purpose
@@ -95,8 +95,8 @@ func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 		return resumedTimer, resumeTime
 	case working && s.Backoff.Crashes > 0:
 		return stableTimer, stableTime
-	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported:
-		// No timer is needed: the service works, or Manager.useFreedRoom will start it once memory and
+	case working, len(s.AwaitsCapacity) > 0 && !s.Backoff.Reported:
+		// No timer is needed: the service works, or Manager.useFreedCapacity will start it once memory and
 		// anti-affinity allow.
 	case m.awaitsRetry(s) && (s.Backoff.Timer != Op{} || len(m.candidates(s, m.eligible())) > 0):
 		return retryTimer, s.Backoff.delay()
@@ -113,7 +113,7 @@ func (m *Manager) supervise() {
 		return
 	}
 	anyProblems := m.anyProblems()
-	for _, s := range m.awake() {
+	for _, s := range m.activeServices() {
 		untroubled := s.State == cluster.Started && s.Impairment.Fault == "" && !anyProblems
 		if untroubled && s.Backoff == (backoff{}) && s.FaultTimer == (Op{}) && !s.Impairment.ProgramFails {
 			continue
@@ -145,7 +145,7 @@ func (m *Manager) backoffElapsed(s *service, expired purpose) {
 		m.do(Resume{On: s.Owner, Service: s.name})
 	case b.Origin != 0 && len(m.blockers(s, 0)) == 0 && len(s.MayRun) == 0:
 		m.transition(s, cluster.Recovering)
-		m.begin(s, &job{Kind: start, Origin: b.Origin, Relocating: b.Relocating || m.passedOver(s, b.Origin)})
+		m.begin(s, &job{Kind: start, Origin: b.Origin, TryOtherNodes: b.TryOtherNodes || m.passedOver(s, b.Origin)})
 	default:
 		b.Attempts++
 		m.consider(s, m.eligible())
@@ -161,10 +161,10 @@ func (m *Manager) restartNow(s *service) {
 	j := s.Job
 	switch b := &s.Backoff; {
 	case b.Crashes > 1:
-		b.Origin, b.Relocating = j.Origin, j.Relocating
+		b.Origin, b.TryOtherNodes = j.Origin, j.TryOtherNodes
 		j.addReason(reason.New(whyCrashLoop, b.delay()))
 		m.giveUp(s, cluster.TryAgain)
-	case j.Relocating:
+	case j.TryOtherNodes:
 		m.tryNextNode(s)
 	default:
 		m.startOn(s, j.Origin)
@@ -174,20 +174,20 @@ func (m *Manager) restartNow(s *service) {
 // countJob updates the back-off of a service whose job begins.
 func (m *Manager) countJob(s *service, j *job) {
 	switch b := &s.Backoff; {
-	case j.Kind == look || j.Kind == migrate:
+	case j.Kind == locateOnly || j.Kind == migrate:
 	case j.Request != nil:
 		b.reset()
 	case j.Kind == recovery && s.conf.VM != nil:
 		b.Crashes++
 	default:
-		j.Retry, b.Origin, b.Relocating = j.Kind == start && b.Reported, 0, false
+		j.Retry, b.Origin, b.TryOtherNodes = j.Kind == start && b.Reported, 0, false
 	}
 }
 
 // countResult updates the back-off of a service whose job has ended.
 func (m *Manager) countResult(s *service, j *job) {
 	switch b := &s.Backoff; {
-	case j.Kind == look || j.Kind == migrate:
+	case j.Kind == locateOnly || j.Kind == migrate:
 	case s.State == cluster.Started:
 		b.Attempts, b.Reported = 0, false
 	case s.State != cluster.Stopped:

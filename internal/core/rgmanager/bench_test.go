@@ -106,7 +106,7 @@ func BenchmarkRecovery(b *testing.B) {
 				case Find:
 					ev := Found{Node: a.On}
 					for _, q := range a.Services {
-						ev.Services = append(ev.Services, Sighting{Op: q.Op})
+						ev.Services = append(ev.Services, FindResult{Op: q.Op})
 					}
 					todo = append(todo, m.Step(ev)...)
 					events++
@@ -140,7 +140,7 @@ func dead(b *testing.B, nodes, services int, limits string) ([]byte, Fenced) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	return before, Fenced{Op: m.stamped(m.fenceAction(cluster.NodeID(nodes))).(Fence).Op, Victim: cluster.NodeID(nodes)}
+	return before, Fenced{Op: m.withIncarnation(m.fenceAction(cluster.NodeID(nodes))).(Fence).Op, Victim: cluster.NodeID(nodes)}
 }
 
 // under counts the services that something is being done with.

@@ -36,7 +36,7 @@ func (m *Manager) candidatesFor(r Request) []cluster.Candidate {
 		return list
 	}
 	for i, c := range list {
-		if c.Node != s.Owner && m.suffers(s, c.Node, m.forbidden(s, s.Owner, c.Node, r.Verb == cluster.Migrate)) {
+		if c.Node != s.Owner && m.hasProblem(s, c.Node, m.forbidden(s, s.Owner, c.Node, r.Verb == cluster.Migrate)) {
 			list[i].Score = placement.Illegal.String()
 		}
 	}

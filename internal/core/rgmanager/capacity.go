@@ -15,7 +15,7 @@ func (m *Manager) byMemory() bool { return m.conf.Placement.ByMemory }
 func (m *Manager) rank() {
 	m.ranked = slices.Clone(m.order)
 	slices.SortFunc(m.ranked, m.compareRank)
-	m.roomless = filter(m.ranked, (*service).awaitsRoom)
+	m.awaitingCapacity = filter(m.ranked, (*service).awaitsCapacity)
 }
 
 // compareRank orders services by priority, and then as in cluster.conf. With memory placement, larger VMs go
@@ -31,7 +31,7 @@ func (m *Manager) compareRank(a, b *service) int {
 // running it, the node that its job has chosen, and the node to which a failed move would return it.
 func (s *service) footprint() cluster.NodeIDs {
 	j := s.Job
-	if j == nil || j.Kind == look {
+	if j == nil || j.Kind == locateOnly {
 		return s.MayRun
 	}
 	ids := s.MayRun
@@ -43,9 +43,9 @@ func (s *service) footprint() cluster.NodeIDs {
 	return ids
 }
 
-// keepsPlace reports whether the service is on a node, or was there when its job began. Starting it there
+// keepsNode reports whether the service is on a node, or was there when its job began. Starting it there
 // again needs no additional capacity.
-func (s *service) keepsPlace(id cluster.NodeID) bool {
+func (s *service) keepsNode(id cluster.NodeID) bool {
 	return s.Owner == id || s.Job != nil && s.Job.From == id
 }
 
@@ -70,13 +70,13 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 	m.ledger = make(ledger, len(m.Nodes))
 	all := make([]cluster.Capacity, 0, len(m.Nodes)) // one allocation, because most starts rebuild the ledger
 	for id, n := range m.allNodes {
-		if n.Size.Memory == 0 || !n.takesPart() {
+		if n.Size.Memory == 0 || !n.isMember() {
 			continue
 		}
 		all = append(all, cluster.Capacity{Host: n.Size.Size, Usable: m.conf.Placement.Usable(n.Size.Memory), Unmanaged: n.Size.Unmanaged})
 		c := &all[len(all)-1]
-		if m.agenda != nil {
-			c.Allocated = m.agenda.allocated[id]
+		if m.activeSet != nil {
+			c.Allocated = m.activeSet.allocated[id]
 		}
 		for _, g := range c.Unmanaged {
 			if g.Running {
@@ -85,7 +85,7 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 		}
 		m.ledger[id] = c
 	}
-	for _, s := range m.awake() {
+	for _, s := range m.activeServices() {
 		s.booked = s.footprint()
 		m.ledger.add(s.booked, s.Demand.Size)
 	}

@@ -83,8 +83,8 @@ func (h *hostModel) step(ev Event) {
 		}
 		h.pending = append(h.pending, a)
 	}
-	if h.m.unlisted != nil {
-		h.Fatal(h.m.unlisted)
+	if h.m.violation != nil {
+		h.Fatal(h.m.violation)
 	}
 }
 
@@ -136,7 +136,7 @@ func (h *hostModel) result(a Action) Event {
 	case Find:
 		ev := Found{Node: a.On}
 		for _, q := range a.Services {
-			ev.Services = append(ev.Services, Sighting{Op: q.Op, Running: h.on[q.Service].Has(a.On)})
+			ev.Services = append(ev.Services, FindResult{Op: q.Op, Running: h.on[q.Service].Has(a.On)})
 		}
 		return ev
 	case Start:
@@ -201,7 +201,7 @@ func (h *hostModel) checkNoneWaitsInVain() {
 	for _, s := range h.m.order {
 		for _, id := range h.m.eligible() {
 			if s.State == cluster.Stopped && (id <= 2 || !s.domain.Restricted) && h.obstacle(s.name, id) == "" {
-				h.Fatalf("%s is stopped but fits on node %d; it waits for %v", s.name, id, s.AwaitsRoom)
+				h.Fatalf("%s is stopped but fits on node %d; it waits for %v", s.name, id, s.AwaitsCapacity)
 			}
 		}
 	}

@@ -21,10 +21,10 @@ func (m *Manager) Clock(from cluster.NodeID, at Time) []Action {
 	}
 	known, members := m.clocks()
 	if m.Stalled(members) {
-		n.Clock.Stamp = 0
+		n.Clock.Timestamp = 0
 	}
 	m.Observe(n.Clock, at, known, members)
-	if n.takesPart() {
+	if n.isMember() {
 		m.logSkew(from)
 	}
 	return m.actions
@@ -41,7 +41,7 @@ func (m *Manager) clocks() (known, members []*clock.Node) {
 		if n == nil || n.Clock == nil {
 			continue
 		}
-		if known = append(known, n.Clock); n.takesPart() {
+		if known = append(known, n.Clock); n.isMember() {
 			members = append(members, n.Clock)
 		}
 	}
@@ -69,7 +69,7 @@ func (m *Manager) logSkew(id cluster.NodeID) {
 
 // offset returns how many milliseconds a member's clock is ahead of the median clock, or nil if that is unknown.
 func (m *Manager) offset(n *node) *int64 {
-	if !n.takesPart() || n.Clock == nil {
+	if !n.isMember() || n.Clock == nil {
 		return nil
 	}
 	_, members := m.clocks()

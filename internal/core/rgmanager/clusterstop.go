@@ -46,7 +46,7 @@ func (m *Manager) deviceChanged(ev DeviceChanged) {
 // AwaitsDevice reports whether ev would change the recorded quorum device state of a member.
 func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
 	n := m.node(ev.Node)
-	return n.takesPart() && (n.DeviceLost != ev.Lost || n.DeviceUnreported)
+	return n.isMember() && (n.DeviceLost != ev.Lost || n.DeviceUnreported)
 }
 
 // withdraws reports whether the cluster is about to lose the node's vote through a planned stop.
@@ -54,7 +54,7 @@ func (n *node) withdraws() bool { return n.leaves() || n.Departed }
 
 // stays reports whether the node will keep voting: it is a member that is neither leaving nor evicted, or its
 // corosync keeps running after its cmand has left.
-func (n *node) stays() bool { return n.takesPart() && !n.leaves() && !n.evicted() || n.Lingers }
+func (n *node) stays() bool { return n.isMember() && !n.leaves() && !n.evicted() || n.StillVotes }
 
 // mayStay is like node.stays, but also accepts a node whose cmand may be starting or restarting.
 func (n *node) mayStay() bool {
@@ -63,7 +63,7 @@ func (n *node) mayStay() bool {
 
 // quorateAlone reports whether the given nodes would keep quorum without the others.
 func (m *Manager) quorateAlone(ids cluster.NodeIDs) bool {
-	t := m.conf.Tally(ids, ids, m.ExpectedByHand)
+	t := m.conf.Tally(ids, ids, m.ExpectedOverride)
 	hasDevice := slices.ContainsFunc(ids, func(id cluster.NodeID) bool { return !m.node(id).DeviceLost })
 	// If the tally of all online nodes is too low, any quorum comes from votes set with cman_tool votes,
 	// which the tally does not count.
@@ -82,7 +82,7 @@ func (m *Manager) followStop() {
 	case stopping && len(m.strandedNodes()) > 0:
 		why := "stopping all services, because " + m.names(m.strandedNodes()) + " would have no quorum without " + m.names(m.nodesWhere((*node).withdraws))
 		m.note(0, "warning", "%s", why)
-		m.record(cluster.Entry{What: "quorum", Reason: why})
+		m.addHistory(cluster.Entry{What: "quorum", Reason: why})
 	case !stopping && m.Quorate:
 		m.later(m.evaluate)
 	}
@@ -98,7 +98,7 @@ func (m *Manager) strandedNodes() cluster.NodeIDs {
 // nodes that stay keep their services even without quorum.
 func (m *Manager) Empties(id cluster.NodeID) bool {
 	n := m.node(id)
-	return n.leaves() || m.Stopping && n.takesPart() && !m.Maintenance.On
+	return n.leaves() || m.Stopping && n.isMember() && !m.Maintenance.On
 }
 
 // mustStop reports whether a planned stop has to remove a service from a node. A leaving node does not stop
@@ -113,7 +113,7 @@ func (m *Manager) mustStop(s *service, id cluster.NodeID) bool {
 func (m *Manager) servicesStopped() bool {
 	return all(m.nodeIDs(), func(id cluster.NodeID) bool {
 		n := m.node(id)
-		return n.State != lost && (!m.Empties(id) || n.answers() && !m.busy(id))
+		return n.State != lost && (!m.Empties(id) || n.hasReported() && !m.busy(id))
 	})
 }
 
@@ -135,7 +135,7 @@ func (m *Manager) Leaves(id cluster.NodeID) bool { return m.node(id).leaves() }
 // OnlyVotes reports whether a leaving node runs no managed service, and stays only to provide its vote.
 func (m *Manager) OnlyVotes(id cluster.NodeID) bool {
 	n := m.node(id)
-	return n.State == leaving && n.answers() && !m.busy(id)
+	return n.State == leaving && n.hasReported() && !m.busy(id)
 }
 
 // StopSteps returns a measure of the work that remains in the planned stops of all nodes. The value
@@ -184,10 +184,10 @@ func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 	return !needsGuest && slices.ContainsFunc(m.order, guest) || !circular && slices.ContainsFunc(m.dependent, dependant)
 }
 
-// recordDestroyed writes a log line and a history entry for a VM that its node destroys on quorum loss.
-func (m *Manager) recordDestroyed(s *service, id cluster.NodeID) {
+// reportDestroyed writes a log line and a history entry for a VM that its node destroys on quorum loss.
+func (m *Manager) reportDestroyed(s *service, id cluster.NodeID) {
 	if s.hasGuest() && s.Owner == id {
 		m.note(id, "warning", "Destroying %s without a shutdown, because this node has lost quorum", s.name)
-		m.record(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: reason.New(whyDestroyed, m.nodeName(id)).String()})
+		m.addHistory(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: reason.New(whyDestroyed, m.nodeName(id)).String()})
 	}
 }

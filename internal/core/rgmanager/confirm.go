@@ -15,7 +15,7 @@ import (
 func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	n := m.node(id)
 	v := &n.Victim
-	m.move(id, fenceClaimed)
+	m.setNodeState(id, fenceClaimed)
 	if (v.Fabric || v.Watchdog) && n.Online {
 		m.do(Evict{On: v.By, Victim: id})
 	}
@@ -75,7 +75,7 @@ func (m *Manager) stillInRing(id cluster.NodeID) {
 	}
 	why := m.untrue(id)
 	m.note(v.By, "err", "fence %s: %s: %s", m.nodeName(id), describe(a), why)
-	v.ByHand = ""
+	v.User = ""
 	m.attempted(id, a, why)
 	v.Method++
 	m.tryMethod(id)
@@ -100,10 +100,10 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 	if i := len(v.Tried) - 1; i >= 0 {
 		why += "; " + describe(v.Tried[i].Attempt)
 	}
-	m.record(cluster.Entry{Began: v.Since, What: "fence", By: v.ByHand, From: v.By, To: id, Reason: why})
+	m.addHistory(cluster.Entry{Began: v.Since, What: "fence", By: v.User, From: v.By, To: id, Reason: why})
 	// A victim of watchdog fencing does not count as powered off: the watchdog kills the workloads, and
 	// resets the host only if that fails.
 	own := v.Watchdog
 	m.confirmDown(id)
-	n.SaidOff = n.SaidOff && !own
+	n.ConfirmedOff = n.ConfirmedOff && !own
 }

@@ -9,7 +9,7 @@ import (
 // dependency that cluster.conf does not list counts as met.
 func (m *Manager) dependencyMet(s *service) bool {
 	o := m.Services[s.conf.Depend]
-	return o == nil || o.State == cluster.Started && m.answersFor(o, o.Owner)
+	return o == nil || o.State == cluster.Started && m.hasReportedService(o, o.Owner)
 }
 
 // unmet returns the reason why dependencyMet is false.
@@ -37,7 +37,7 @@ func (m *Manager) dependants(name string) {
 // enforceDependencies stops each running service that has lost its dependency, whatever the cause. A
 // service that has a job is stopped after the job ends. A queued migration is cancelled.
 func (m *Manager) enforceDependencies() {
-	if m.paused() || !m.Quorate {
+	if m.inMaintenance() || !m.Quorate {
 		return
 	}
 	for _, s := range m.dependent {

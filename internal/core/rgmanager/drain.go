@@ -23,12 +23,12 @@ var whyReversed = reason.Define("reversed", "reversed by the {0} request of {1}"
 func (m *Manager) drain(r Request) {
 	switch {
 	case m.conf.NodeByID(r.Target) == nil:
-		m.refuse(&r, cluster.TargetDead, 0, "")
+		m.replyNow(&r, cluster.TargetDead, 0, "")
 	case !m.Quorate:
-		m.refuse(&r, cluster.NoQuorum, 0, "")
+		m.replyNow(&r, cluster.NoQuorum, 0, "")
 	default:
 		if why := m.drainRequested(r); why != "" {
-			m.refuse(&r, cluster.TryAgain, 0, why)
+			m.replyNow(&r, cluster.TryAgain, 0, why)
 			return
 		}
 		m.pursue(r)
@@ -193,7 +193,7 @@ func (m *Manager) endDrain(id cluster.NodeID, result cluster.Result, why string)
 	m.stopTimer(drainTimer, id)
 	for _, r := range d.requests() {
 		m.do(Reply{On: r.From, ID: r.ID, Result: result, Problem: why})
-		m.record(cluster.Entry{Began: d.Began, What: string(r.Verb), By: r.By, To: id, Result: result, Reason: why})
+		m.addHistory(cluster.Entry{Began: d.Began, What: string(r.Verb), By: r.By, To: id, Result: result, Reason: why})
 	}
 }
 
@@ -255,7 +255,7 @@ func (m *Manager) whyLeftOn(s *service, id cluster.NodeID) reason.Reason {
 		cause = n.Drain.Failed[s.name]
 	}
 	switch there := s.MayRun.Has(id); {
-	case there && n.Drained && !n.takesPart():
+	case there && n.Drained && !n.isMember():
 		return reason.New(whyUntilFenced, m.nodeName(id))
 	case s.State == cluster.Failed:
 		return reason.Combine(whyDetail, reason.New(whyHasFailed), cause)

@@ -55,10 +55,10 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
 		return
 	}
-	blocked := m.Locked || m.paused() || len(online) == 0 || m.awaitsStorage(s)
+	blocked := m.Locked || m.inMaintenance() || len(online) == 0 || m.awaitsStorage(s)
 	if transitional(s.State) || m.unaccounted(s, blocked) {
 		if len(s.MayRun) > 0 {
-			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: reason.New(whyStateUnknown)})
+			m.begin(s, &job{Kind: locateOnly, Origin: s.MayRun[0], Why: reason.New(whyStateUnknown)})
 			return
 		}
 		m.transition(s, cluster.Stopped)
@@ -79,10 +79,10 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	ids := m.candidates(s, online)
 	if len(ids) == 0 {
 		if m.startable(s) {
-			m.awaitRoom(s, online)
+			m.awaitCapacity(s, online)
 		}
 		if len(s.MayRun) > 0 && m.startable(s) {
-			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: reason.New(whyNoNodeMayRun)})
+			m.begin(s, &job{Kind: locateOnly, Origin: s.MayRun[0], Why: reason.New(whyNoNodeMayRun)})
 		}
 		return
 	}

@@ -57,10 +57,10 @@ type (
 		// Protocol is the protocol version that all members use. 0 keeps the current version.
 		Protocol int `json:",omitempty"`
 		// Unclean is set when the cluster forms and none of its members had shut down cleanly. It only appears in
-		// the log; decisions use Recalled.
+		// the log; decisions use LastKnown.
 		Unclean bool `json:"Wary"`
-		// Recalled is set when the cluster forms. It holds what each member has stored about its latest quorum.
-		Recalled map[cluster.NodeID]Recollection `json:",omitempty"`
+		// LastKnown is set when the cluster forms. It holds what each member has stored about its latest quorum.
+		LastKnown map[cluster.NodeID]LastKnown `json:"Recalled,omitempty"`
 		// Lapsed is set if the state comes from members that were not continuously in the quorum, such as
 		// a node that hung. Other nodes may have made decisions in the meantime.
 		Lapsed bool `json:",omitempty"`
@@ -106,7 +106,7 @@ type (
 	Found struct {
 		Node     cluster.NodeID
 		At       Time
-		Services []Sighting
+		Services []FindResult
 		// Measurement holds the memory and CPU counts of the node and its VMs. It is set with
 		// <rm placement="memory">, so that a start uses the latest values.
 		Measurement Measurement `json:",omitzero"`
@@ -124,12 +124,12 @@ type (
 		Attempts []cluster.Attempt `json:",omitempty"`
 		// Manual is set if the method requires an administrator's acknowledgement.
 		Manual bool `json:",omitempty"`
-		// CutOff is set if the member that ran the method has itself been fabric-fenced.
-		CutOff bool `json:",omitempty"`
+		// FabricFenced is set if the member that ran the method has itself been fabric-fenced.
+		FabricFenced bool `json:"CutOff,omitempty"`
 		// LeftOff is set if the agent has run only the power-off half of a reboot. See Fence.Split.
 		LeftOff bool `json:",omitempty"`
-		// ByHand is set if an administrator ran fence_node. Op is then zero.
-		ByHand *ByHand `json:",omitempty"`
+		// FenceNode is set if an administrator ran fence_node. Op is then zero.
+		FenceNode *ManualFence `json:"ByHand,omitempty"`
 	}
 
 	// Expected reports that an administrator has set the expected votes with cman_tool expected, and that
@@ -147,8 +147,8 @@ type (
 		Node  cluster.NodeID
 		At    Time
 		Error string // empty on success
-		// ByHand names the user who ran fence_node -U. If it is set, Op is zero.
-		ByHand string `json:",omitempty"`
+		// User names the user who ran fence_node -U. If it is set, Op is zero.
+		User string `json:"ByHand,omitempty"`
 	}
 
 	// Probed answers a Probe. It reports which services a node runs.
@@ -181,9 +181,9 @@ type (
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
 
-	// Sighted reports that a service is running on a node where the manager does not expect it (see
+	// UnexpectedState reports that a service is running on a node where the manager does not expect it (see
 	// Manager.Expects), or that it has stopped running there.
-	Sighted struct {
+	UnexpectedState struct {
 		Node    cluster.NodeID
 		At      Time
 		Service string
@@ -226,10 +226,10 @@ type (
 
 	// Leaving reports that a node's cmand has been asked to shut down.
 	Leaving struct {
-		Node cluster.NodeID
-		At   Time
-		Host bool `json:",omitempty"` // the host is shutting down or rebooting
-		All  bool `json:",omitempty"` // all members must leave
+		Node         cluster.NodeID
+		At           Time
+		HostShutdown bool `json:"Host,omitempty"` // the host is shutting down or rebooting
+		All          bool `json:",omitempty"`     // all members must leave
 	}
 
 	// Elapsed reports that the timer of a Wait has expired.
@@ -240,8 +240,8 @@ type (
 	}
 )
 
-// ByHand describes a successful run of fence_node. The manager acknowledges it with a Reply.
-type ByHand struct {
+// ManualFence describes a successful run of fence_node. The manager acknowledges it with a Reply.
+type ManualFence struct {
 	ID     string
 	From   cluster.NodeID
 	By     string // as in Request
@@ -250,8 +250,8 @@ type ByHand struct {
 	Incarnation uint64
 }
 
-// Sighting is the result for one service in a Found.
-type Sighting struct {
+// FindResult is the result for one service in a Found.
+type FindResult struct {
 	Op         Op
 	Running    bool
 	Definition Definition
@@ -270,30 +270,30 @@ type Member struct {
 	// Incarnation identifies one run of the node's cmand, as Manager.Member returns it. 0 means that cmand
 	// has started, or has lost its state, since the previous view. The manager then assigns a new number.
 	Incarnation uint64 `json:",omitempty"`
-	// Host is the boot ID, which changes at each boot. Unfenced is set if the node has unfenced itself
+	// BootID is the boot ID, which changes at each boot. Unfenced is set if the node has unfenced itself
 	// since that boot.
-	Host     string
+	BootID   string `json:"Host"`
 	Unfenced bool
 	// Watchdog is the timeout of the node's armed watchdog in milliseconds: the time from the last feeding
 	// to the reset of the host. It is 0 if no watchdog is armed.
 	Watchdog int64
 }
 
-func (View) kind() string         { return "membership" }
-func (Request) kind() string      { return "request" }
-func (Done) kind() string         { return "done" }
-func (Found) kind() string        { return "found" }
-func (Fenced) kind() string       { return "fenced" }
-func (Unfenced) kind() string     { return "unfenced" }
-func (Expected) kind() string     { return "expected" }
-func (Probed) kind() string       { return "probed" }
-func (Broken) kind() string       { return "broken" }
-func (Sighted) kind() string      { return "sighted" }
-func (Partial) kind() string      { return "partial" }
-func (Proposed) kind() string     { return "proposed" }
-func (Acknowledged) kind() string { return "acknowledged" }
-func (Leaving) kind() string      { return "leaving" }
-func (Elapsed) kind() string      { return "elapsed" }
+func (View) kind() string            { return "membership" }
+func (Request) kind() string         { return "request" }
+func (Done) kind() string            { return "done" }
+func (Found) kind() string           { return "found" }
+func (Fenced) kind() string          { return "fenced" }
+func (Unfenced) kind() string        { return "unfenced" }
+func (Expected) kind() string        { return "expected" }
+func (Probed) kind() string          { return "probed" }
+func (Broken) kind() string          { return "broken" }
+func (UnexpectedState) kind() string { return "sighted" }
+func (Partial) kind() string         { return "partial" }
+func (Proposed) kind() string        { return "proposed" }
+func (Acknowledged) kind() string    { return "acknowledged" }
+func (Leaving) kind() string         { return "leaving" }
+func (Elapsed) kind() string         { return "elapsed" }
 
 func (e View) String() string {
 	var b strings.Builder
@@ -337,7 +337,7 @@ func (e Done) String() string {
 
 func (e Found) String() string {
 	return fmt.Sprintf("found on %d: %d of %d run", e.Node,
-		len(slices.DeleteFunc(slices.Clone(e.Services), func(s Sighting) bool { return !s.Running })), len(e.Services))
+		len(slices.DeleteFunc(slices.Clone(e.Services), func(s FindResult) bool { return !s.Running })), len(e.Services))
 }
 
 func (e Fenced) String() string { return fmt.Sprintf("fenced %d%s", e.Victim, failure(e.Error)) }
@@ -354,12 +354,12 @@ func (e Broken) String() string {
 	return fmt.Sprintf("broken %s on %d: %s", e.Service, e.Node, e.Reason)
 }
 
-func (e Sighted) String() string {
-	word := "runs"
+func (e UnexpectedState) String() string {
+	text := "runs"
 	if !e.Running {
-		word = "runs no more"
+		text = "runs no more"
 	}
-	return fmt.Sprintf("sighted %s on %d: it %s", e.Service, e.Node, word)
+	return fmt.Sprintf("sighted %s on %d: it %s", e.Service, e.Node, text)
 }
 
 func (e Partial) String() string {
@@ -375,7 +375,7 @@ func (e Leaving) String() string {
 	if e.All {
 		return fmt.Sprintf("leaving %d, with all members", e.Node)
 	}
-	if e.Host {
+	if e.HostShutdown {
 		return fmt.Sprintf("leaving %d, its host is shut down", e.Node)
 	}
 	return fmt.Sprintf("leaving %d", e.Node)
@@ -408,7 +408,7 @@ func EncodeEvent(ev Event) ([]byte, error) {
 // eventTypes lists the events that nodes multicast.
 var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
-	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
+	UnexpectedState{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},

@@ -44,7 +44,7 @@ func (m *Manager) awaitsEvidence(s *service) bool {
 func (m *Manager) DiskQuery(name string) (cluster.DiskQuery, bool) {
 	s := m.Services[name]
 	timed := s.conf.VM != nil && (s.conf.VM.FaultTimeout > 0 || m.conf.FaultFencing)
-	if !timed || !m.suffers(s, s.Owner, isStorageFault) {
+	if !timed || !m.hasProblem(s, s.Owner, isStorageFault) {
 		return cluster.DiskQuery{}, false
 	}
 	return cluster.DiskQuery{Reported: s.Impairment.Fault, Drain: s.Impairment.Overdue}, true

@@ -3,8 +3,8 @@ package rgmanager
 // storage is a node's fabric fencing state: whether a fence agent such as fence_scsi has blocked its access to
 // shared storage (docs/dev/rhcs/fencing-quorum.md, "Unfencing").
 type storage struct {
-	// Host is the node's boot ID. The other fields describe the node since that boot.
-	Host string `json:",omitempty"`
+	// BootID is the node's boot ID. The other fields describe the node since that boot.
+	BootID string `json:"Host,omitempty"`
 	// Access is changed only by storage.apply.
 	Access access `json:",omitempty"`
 	// Registered is set if the node has been unfenced at least once since it booted, so that a fabric fence
@@ -50,20 +50,20 @@ func (s *storage) apply(change accessChange) {
 
 // rejoin updates the state from the boot ID and the unfencing status that a joining member reports.
 func (s *storage) rejoin(member Member) {
-	if member.Host != s.Host && member.Host != "" {
+	if member.BootID != s.BootID && member.BootID != "" {
 		s.apply(onReboot)
 	}
 	s.apply(onUnfenceRequired)
 	if member.Unfenced {
 		s.apply(onReportedUnfenced)
 	}
-	s.Host, s.Registered = member.Host, member.Unfenced
+	s.BootID, s.Registered = member.BootID, member.Unfenced
 }
 
 func (s *storage) unfenced() bool { return s.Access == accessGranted || s.Access == accessAttempted }
 
-func (s *storage) maybeCutOff() bool {
+func (s *storage) maybeFabricFenced() bool {
 	return s.Access == accessAttempted || s.Access == accessDoubtful
 }
 
-func (s *storage) cutOff() bool { return s.Access == accessFenced || s.Access == accessLost }
+func (s *storage) fabricFenced() bool { return s.Access == accessFenced || s.Access == accessLost }

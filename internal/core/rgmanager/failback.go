@@ -38,7 +38,7 @@ func (m *Manager) failbackMove(s *service, id cluster.NodeID) *job {
 		return nil
 	}
 	online := m.eligible()
-	if owner := m.node(s.Owner); s.Owner != 0 && (!owner.answers() || owner.storageBlocks()) {
+	if owner := m.node(s.Owner); s.Owner != 0 && (!owner.hasReported() || owner.storageBlocks()) {
 		online = online.With(s.Owner)
 	}
 	if v := m.fit(s, id, online); !v.Allowed() || v.Score <= m.fit(s, s.Owner, online).Score {
@@ -47,11 +47,11 @@ func (m *Manager) failbackMove(s *service, id cluster.NodeID) *job {
 	if m.staysOnCPU(s, id) {
 		return nil
 	}
-	word, kind := "Relocating", s.moveKind()
+	text, kind := "Relocating", s.moveKind()
 	if kind == migrate {
-		word = "Migrating"
+		text = "Migrating"
 	}
-	m.note(s.Owner, "notice", "%s %s to better node %s", word, s.name, m.nodeName(id))
+	m.note(s.Owner, "notice", "%s %s to better node %s", text, s.name, m.nodeName(id))
 	return &job{Kind: kind, Origin: s.Owner, Target: id, Why: m.why(s, id, online)}
 }
 

@@ -80,14 +80,14 @@ func (m *Manager) Fault(name string) cluster.Fault { return m.Services[name].Imp
 
 // ownerFault reports whether storage or an uplink that a VM needs has failed on the VM's owner.
 func (m *Manager) ownerFault(s *service) bool {
-	return m.suffers(s, s.Owner, isStorageFault) || m.suffers(s, s.Owner, isLostUplink)
+	return m.hasProblem(s, s.Owner, isStorageFault) || m.hasProblem(s, s.Owner, isLostUplink)
 }
 
 // lostDisks reports whether failed storage keeps a VM from working on a node. It returns false if the
 // guest is still running and has lost only a read-only mount, such as that of an ISO image. Such a guest
 // can be live-migrated.
 func (m *Manager) lostDisks(s *service, id cluster.NodeID) bool {
-	return m.suffers(s, id, func(p *cluster.Problem) bool {
+	return m.hasProblem(s, id, func(p *cluster.Problem) bool {
 		return isStorageFault(p) && (!p.Need.ReadOnly || s.Impairment.pausedByStorage())
 	})
 }
@@ -140,7 +140,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 	case m.ownerFault(s):
 		r = moveAway
 	}
-	losesData := m.suffers(s, on, isUnshared)
+	losesData := m.hasProblem(s, on, isUnshared)
 	forbidden := r == fenceOwner && !m.fencesFor(s) || s.endsGuest(r) && !m.dependencyMet(s)
 	if r == noRemedy || losesData || forbidden || !m.ready().Has(on) {
 		return noRemedy, 0
@@ -179,7 +179,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	}
 	// A storage fault has harsher remedies, so the time that another fault has lasted does not count for it.
 	p := faultTimer
-	if m.suffers(s, s.MayRun[0], isStorageFault) {
+	if m.hasProblem(s, s.MayRun[0], isStorageFault) {
 		p = storageTimer
 	}
 	return p, max(s.conf.VM.FaultTimeout, minFaultTimeout)
@@ -192,7 +192,7 @@ func (m *Manager) faultTimedOut(s *service) {
 	switch r, _ := m.remedy(s); {
 	case r == noRemedy:
 	case r == fenceOwner && !m.worthStoppingAgain(s):
-		m.condemn(s.MayRun[0], s)
+		m.scheduleEviction(s.MayRun[0], s)
 	case r == fenceOwner:
 		m.begin(s, m.remedyJob(s, job{Kind: stop, Origin: s.MayRun[0], Why: reason.New(whyStopRepeated)}))
 	case r == restartGuest:
@@ -226,7 +226,7 @@ func (m *Manager) remedyJob(s *service, j job) *job {
 // destroys reports whether a job's Stop skips the graceful shutdown, because the guest could not perform
 // one.
 func (m *Manager) destroys(s *service) bool {
-	return s.Job.Remedy && (s.Job.Kind == recovery || m.suffers(s, s.Job.Node, isStorageFault))
+	return s.Job.Remedy && (s.Job.Kind == recovery || m.hasProblem(s, s.Job.Node, isStorageFault))
 }
 
 // stopRefused ends a job whose Stop did nothing, because the storage of the running VM hangs or no target of

@@ -15,20 +15,20 @@ import (
 // then evicted from the membership and fenced like any lost node.
 
 var (
-	whyCondemned     = reason.Define("condemned", "about to be fenced by fault_fencing")
-	whyNodeCondemned = reason.Define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
-	whyStopRepeated  = reason.Define("stop-repeated", "fault_fencing repeats the failed stop before it fences the node")
+	whyEvictionPending     = reason.Define("condemned", "about to be fenced by fault_fencing")
+	whyNodeEvictionPending = reason.Define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
+	whyStopRepeated        = reason.Define("stop-repeated", "fault_fencing repeats the failed stop before it fences the node")
 )
 
-// condemnation is the state of a member that fault_fencing is about to fence.
-type condemnation struct {
+// pendingEviction is the state of a member that fault_fencing is about to fence.
+type pendingEviction struct {
 	// For is the VM whose fault_timeout has expired.
 	For string
 	// Evicted is set once the Evict action has been issued.
 	Evicted bool `json:",omitempty"`
 }
 
-func (n *node) evicted() bool { return n.Condemned != nil && n.Condemned.Evicted }
+func (n *node) evicted() bool { return n.PendingEviction != nil && n.PendingEviction.Evicted }
 
 // fencesFor reports whether cluster.conf allows fault_fencing to fence a node because of this service.
 func (m *Manager) fencesFor(s *service) bool {
@@ -38,38 +38,38 @@ func (m *Manager) fencesFor(s *service) bool {
 // worthStoppingAgain reports whether a node would be fenced for a failed stop whose cause may have ended.
 func (m *Manager) worthStoppingAgain(s *service) bool {
 	id := s.MayRun[0]
-	mayHaveRecovered := s.State == cluster.Failed && !m.suffers(s, id, isStorageFault) && m.hostProblem(id) == ""
-	return mayHaveRecovered && m.node(id).Condemned == nil && m.fencingObstacle(id) == ""
+	mayHaveRecovered := s.State == cluster.Failed && !m.hasProblem(s, id, isStorageFault) && m.hostProblem(id) == ""
+	return mayHaveRecovered && m.node(id).PendingEviction == nil && m.fencingObstacle(id) == ""
 }
 
 // repeatedStopEnded condemns the node on which the stop of a VM has failed again.
 func (m *Manager) repeatedStopEnded(s *service) {
 	if r, _ := m.remedy(s); r == fenceOwner {
-		m.condemn(s.MayRun[0], s)
+		m.scheduleEviction(s.MayRun[0], s)
 	}
 }
 
-// condemn marks a node for fault_fencing, which first migrates its VMs away. If Manager.fencingObstacle
+// scheduleEviction marks a node for fault_fencing, which first migrates its VMs away. If Manager.fencingObstacle
 // forbids fencing the node, condemn logs the reason instead.
-func (m *Manager) condemn(id cluster.NodeID, s *service) {
+func (m *Manager) scheduleEviction(id cluster.NodeID, s *service) {
 	n := m.node(id)
-	if n.Condemned != nil {
+	if n.PendingEviction != nil {
 		return
 	}
 	if why := m.fencingObstacle(id); why != "" {
 		m.noteSpared(id, why)
 		return
 	}
-	n.Condemned, n.Spared = &condemnation{For: s.name}, ""
+	n.PendingEviction, n.Spared = &pendingEviction{For: s.name}, ""
 	n.Policy, n.Until = conf.ShutdownMigrate, m.Now+m.conf.ShutdownTimeout.Milliseconds()
 	m.forgetVacated(id)
 	m.note(0, "warning", "%s cannot run or stop %s; moving its other VMs before it is fenced", m.nodeName(id), s.name)
 }
 
-// reprieve cancels the pending fault_fencing of a node.
-func (m *Manager) reprieve(id cluster.NodeID) {
-	if n := m.node(id); n.Condemned != nil {
-		n.Condemned, n.Policy, n.Until = nil, "", 0
+// cancelEviction cancels the pending fault_fencing of a node.
+func (m *Manager) cancelEviction(id cluster.NodeID) {
+	if n := m.node(id); n.PendingEviction != nil {
+		n.PendingEviction, n.Policy, n.Until = nil, "", 0
 		m.stopTimer(evictTimer, id)
 	}
 }
@@ -84,7 +84,7 @@ func (m *Manager) noteSpared(id cluster.NodeID, why string) {
 // spare cancels the pending fault_fencing of a node, logs the reason, and lets its VMs return.
 func (m *Manager) spare(id cluster.NodeID, why string) {
 	m.noteSpared(id, why)
-	m.reprieve(id)
+	m.cancelEviction(id)
 	m.later(func() {
 		m.considerThose(m.awaitsRetry)
 		m.failback(id)
@@ -93,7 +93,7 @@ func (m *Manager) spare(id cluster.NodeID, why string) {
 
 // fencingObstacle returns why fault_fencing must not fence a node, or "" if it may.
 func (m *Manager) fencingObstacle(id cluster.NodeID) string {
-	busy := m.nodesWhere(func(n *node) bool { return n.State != ready && !n.down() || n.Condemned != nil }).Without(id)
+	busy := m.nodesWhere(func(n *node) bool { return n.State != ready && !n.down() || n.PendingEviction != nil }).Without(id)
 	if len(busy) > 0 {
 		return m.names(busy) + " is joining, leaving or being fenced"
 	}
@@ -125,7 +125,7 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 		return "runs there outside cluster control"
 	case !s.hasGuest() || s.State == cluster.Failed:
 		return ""
-	case m.suffers(s, id, isUnshared) && limit == placement.Healthy:
+	case m.hasProblem(s, id, isUnshared) && limit == placement.Healthy:
 		return "has a disk that is not shared"
 	case m.storageHangs(s) && s.Impairment.Active && !s.guestFails():
 		return "keeps working there, but cannot migrate while the probe of its storage hangs"
@@ -136,11 +136,11 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 	return ""
 }
 
-// advanceCondemnations moves the VMs off each node that fault_fencing is about to fence, and evicts the node
+// advanceEvictions moves the VMs off each node that fault_fencing is about to fence, and evicts the node
 // when no movable VM is left.
-func (m *Manager) advanceCondemnations() {
+func (m *Manager) advanceEvictions() {
 	for id, n := range m.allNodes {
-		c := n.Condemned
+		c := n.PendingEviction
 		if c == nil || c.Evicted {
 			continue
 		}
@@ -178,11 +178,11 @@ func (m *Manager) whySpared(id cluster.NodeID, s *service) string {
 }
 
 func (m *Manager) evict(id cluster.NodeID) {
-	c, by := m.node(id).Condemned, m.memberAfter(id)
+	c, by := m.node(id).PendingEviction, m.memberAfter(id)
 	c.Evicted = true
 	why := "fault_fencing: the node can neither run nor stop " + c.For
 	m.note(0, "err", "evicting %s: %s", m.nodeName(id), why)
-	m.record(cluster.Entry{What: "evict", From: by, To: id, Reason: why})
+	m.addHistory(cluster.Entry{What: "evict", From: by, To: id, Reason: why})
 	m.do(Evict{On: by, Victim: id})
 	m.startTimer(m.conf.RingTimeout()+GraceTime, evictTimer, id)
 }

@@ -9,12 +9,12 @@ import (
 // Node 3 reboots, rejoins and is lost again before the report of the first fence_node arrives.
 func TestLateFenceNodeDoesNotFenceTheNextIncarnation(t *testing.T) {
 	r := newRebooting(t)
-	late := Fenced{Victim: 3, ByHand: &ByHand{From: 2, Incarnation: r.Incarnation(3)}}
+	late := Fenced{Victim: 3, FenceNode: &ManualFence{From: 2, Incarnation: r.Incarnation(3)}}
 	r.happen("rejoins")
 	r.view(1, 2)
 	replies := actionsOf[Reply](r.Step(late))
 	refused := len(replies) == 1 && replies[0].Result == cluster.Failure
-	if state, _ := r.Lifecycle(3); !refused || !r.node(3).victim() {
+	if state, _ := r.CheckInvariants(3); !refused || !r.node(3).victim() {
 		t.Errorf("fence_node gets %+v and node3 is %s; want a failure, and node3 still to be fenced", replies, state)
 	}
 }

@@ -67,7 +67,7 @@ func (m *Manager) makeVictim(id cluster.NodeID, v victim, delay time.Duration) {
 	if n.victim() {
 		return
 	}
-	m.move(id, fencePending)
+	m.setNodeState(id, fencePending)
 	v.Since = n.Victim.Since
 	n.Victim = v
 	m.noteNodeFailed(id)
@@ -76,8 +76,8 @@ func (m *Manager) makeVictim(id cluster.NodeID, v victim, delay time.Duration) {
 		m.startTimer(m.outlive(), outliveTimer, id)
 	}
 	switch {
-	case n.ByHand != nil && m.Now-n.ByHand.At < 2*m.conf.RingTimeout().Milliseconds():
-		m.fencedByHand(id)
+	case n.ManualFence != nil && m.Now-n.ManualFence.At < 2*m.conf.RingTimeout().Milliseconds():
+		m.applyManualFence(id)
 	case v.Suspected:
 		m.awaitInquiry(id, delay)
 	case delay > 0:
@@ -102,7 +102,7 @@ func (m *Manager) abandonNode(id cluster.NodeID) {
 				m.reinitialize(s)
 			}
 		}
-		if s.Owner == id && (s.Job == nil || s.Job.Kind == look) {
+		if s.Owner == id && (s.Job == nil || s.Job.Kind == locateOnly) {
 			m.disown(s, id, cluster.Recoverable)
 		}
 		// The lost node may have quorum in another partition and start the service there.
@@ -128,15 +128,15 @@ type victim struct {
 	// Watchdog is set if the current method waits for the victim's own watchdog, which may also leave the
 	// victim powered on.
 	Watchdog bool `json:",omitempty"`
-	// ByHand is the user who fenced the node with fence_node. It is empty if cmand ran the agent itself.
-	ByHand string `json:",omitempty"`
+	// User is the user who fenced the node with fence_node. It is empty if cmand ran the agent itself.
+	User string `json:"ByHand,omitempty"`
 	// Attempts counts the failed rounds. In one round, one member tries all methods.
 	Attempts int
 	// Error is the latest failure, and Tried lists the attempts of the latest round.
 	Error reason.Reason
 	Tried []attempt `json:",omitempty"`
-	// Told holds the keys of the failures that are already in the history, so that each is recorded once.
-	Told []string `json:",omitempty"`
+	// Reported holds the keys of the failures that are already in the history, so that each is recorded once.
+	Reported []string `json:"Told,omitempty"`
 	// AtStartup is set if the node was absent when the quorum formed. An inquiry then precedes each round, and
 	// Inquiry identifies the latest one.
 	AtStartup bool `json:",omitempty"`
@@ -180,7 +180,7 @@ func (m *Manager) acknowledged(ev Acknowledged) {
 	case !m.Quorate:
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.NoQuorum})
 		return
-	case !n.victim() && (n.takesPart() || len(m.leftBehind(ev.Node)) == 0):
+	case !n.victim() && (n.isMember() || len(m.leftBehind(ev.Node)) == 0):
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.InvalidOperation,
 			Problem: "node " + m.nodeName(ev.Node) + " is not waiting to be fenced"})
 		return
@@ -194,7 +194,7 @@ func (m *Manager) acknowledged(ev Acknowledged) {
 	if v := n.Victim; n.victim() {
 		e.Began, e.Reason = v.Since, "overridden: "+v.Why.String()
 	}
-	m.record(e)
+	m.addHistory(e)
 	m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.Success})
 	m.leavePowerAlone(ev.Node)
 	m.confirmDown(ev.Node)
@@ -232,9 +232,9 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 		// An administrator confirmed that the node is off before its fencing was scheduled.
 		m.abandonNode(id)
 	}
-	m.move(id, down)
+	m.setNodeState(id, down)
 	m.node(id).Shared = sharedStorage{}
-	m.forgetByHand(id)
+	m.forgetManualFence(id)
 	for _, s := range m.order {
 		m.recoverFailed(s, id)
 		m.clearOwner(s, id, knownDown)

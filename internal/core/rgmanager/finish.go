@@ -27,8 +27,8 @@ func (m *Manager) finish(s *service, r cluster.Result) {
 func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	j := s.Job
 	m.answer(s, r, owner)
-	m.recordJob(s, j, r, owner)
-	m.wake(s)
+	m.addJobHistory(s, j, r, owner)
+	m.markActive(s)
 	s.Job = nil
 	m.freeSlot()
 	awaitedBy := j.Drain
@@ -99,7 +99,7 @@ func (m *Manager) nextRequests(s *service) (unwanted bool) {
 func (m *Manager) abandon(s *service, r cluster.Result) {
 	queue := s.Queue
 	s.Queue = nil
-	m.wake(s)
+	m.markActive(s)
 	s.SlotWait = nil
 	why := ""
 	if s.Job != nil {
@@ -107,15 +107,15 @@ func (m *Manager) abandon(s *service, r cluster.Result) {
 		m.closeJob(s, r, 0)
 	}
 	for i := range queue {
-		m.refuse(&queue[i], r, 0, why)
+		m.replyNow(&queue[i], r, 0, why)
 	}
 }
 
-// refuse answers a request that needs no job, and records it in the history. Despite the name, the result
+// replyNow answers a request that needs no job, and records it in the history. Despite the name, the result
 // may be a success. `why` optionally explains the result.
-func (m *Manager) refuse(r *Request, result cluster.Result, owner cluster.NodeID, why string) {
+func (m *Manager) replyNow(r *Request, result cluster.Result, owner cluster.NodeID, why string) {
 	m.do(Reply{On: r.From, ID: r.ID, Result: result, Owner: owner, Problem: why})
-	m.record(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: owner, To: r.Target, Result: result, Reason: why})
+	m.addHistory(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: owner, To: r.Target, Result: result, Reason: why})
 }
 
 // answer replies to the request of a service's job. It does nothing for an automatic job. The reply to a request

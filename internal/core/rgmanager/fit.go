@@ -15,7 +15,7 @@ func (m *Manager) toPlace(s *service) placement.Service {
 // services count as being on the node when checking for conflicts with exclusive services.
 func (m *Manager) nodeFacts(s *service, id cluster.NodeID, occupies func(*service, cluster.NodeID) bool) placement.Node {
 	return placement.Node{ID: id, Unavailable: m.unavailable(id), Rival: m.rival(s, id, occupies),
-		AwaitsLibvirt: m.awaitsLibvirt(s, id), Fitness: m.fitness(s, id), NoRoom: m.noRoom(s, id)}
+		AwaitsLibvirt: m.awaitsLibvirt(s, id), Fitness: m.fitness(s, id), NoCapacity: m.lacksCapacity(s, id)}
 }
 
 // loads implements placement.Loads: a node's number of services, and whether it may begin another start.
@@ -59,23 +59,23 @@ func (m *Manager) unavailable(id cluster.NodeID) reason.Code {
 	switch n := m.node(id); {
 	case n.victim():
 		return whyBeingFenced
-	case !n.takesPart():
+	case !n.isMember():
 		return whyOffline
 	case n.leaves():
 		return whyLeaving
 	case m.Stopping:
 		return whyClusterStopping
-	case n.Condemned != nil:
-		return whyCondemned
+	case n.PendingEviction != nil:
+		return whyEvictionPending
 	case n.Drained:
 		return whyDrained
-	case !n.answers():
+	case !n.hasReported():
 		return whyNotProbed
-	case n.cutOff():
+	case n.fabricFenced():
 		return whyFabricFenced
 	case n.watchdogUnstored():
 		return whyWatchdogUnstored
-	case m.keptOut(id):
+	case m.excluded(id):
 		return whyNotUnfenced
 	case n.storageBlocks():
 		return whyStorageNotReady

@@ -90,7 +90,7 @@ func (m *Manager) anyProblems() bool {
 	return m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
 }
 
-// The following predicates select classes of problems for Manager.suffers and Manager.problems.
+// The following predicates select classes of problems for Manager.hasProblem and Manager.problems.
 
 func anyProblem(*cluster.Problem) bool { return true }
 
@@ -110,8 +110,8 @@ func isUnshared(p *cluster.Problem) bool { return p.Severity == cluster.Unshared
 
 func preventsStart(p *cluster.Problem) bool { return !isUnshared(p) && !isLostUplink(p) }
 
-// suffers reports whether a node has a problem of the given class that affects a VM.
-func (m *Manager) suffers(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) bool {
+// hasProblem reports whether a node has a problem of the given class that affects a VM.
+func (m *Manager) hasProblem(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) bool {
 	n := m.Nodes[id]
 	return n != nil && slices.ContainsFunc(n.Health.of(s), class)
 }
@@ -129,7 +129,7 @@ func (m *Manager) problems(s *service, id cluster.NodeID, class func(*cluster.Pr
 }
 
 // storageHangs reports whether the owner of a VM cannot stop or migrate it without blocking libvirtd.
-func (m *Manager) storageHangs(s *service) bool { return m.suffers(s, s.Owner, isHungStorage) }
+func (m *Manager) storageHangs(s *service) bool { return m.hasProblem(s, s.Owner, isHungStorage) }
 
 func (m *Manager) whyHangs(s *service) reason.Reason {
 	return reason.New(whyStorageHangs, m.nodeName(s.Owner), m.problems(s, s.Owner, isHungStorage))
@@ -149,7 +149,7 @@ func (m *Manager) alternative(s *service, id cluster.NodeID, limit placement.Fit
 // passedOver reports whether a service that would restart on node id should start on a healthy node
 // instead. A VM on a local disk stays, because its data is there.
 func (m *Manager) passedOver(s *service, id cluster.NodeID) bool {
-	if m.fitness(s, id) < placement.Lacking || m.suffers(s, id, isUnshared) {
+	if m.fitness(s, id) < placement.Lacking || m.hasProblem(s, id, isUnshared) {
 		return false
 	}
 	_, ok := m.alternative(s, id, placement.Healthy)
@@ -160,12 +160,12 @@ func (m *Manager) passedOver(s *service, id cluster.NodeID) bool {
 // if the node had just joined.
 func (m *Manager) healthChanged(ev HealthChanged) {
 	n := m.node(ev.Node)
-	if !n.takesPart() {
+	if !n.isMember() {
 		return
 	}
 	before := n.Health
 	n.Health, n.Spared = health{NodeHealth: ev.Health}, ""
-	if !m.Quorate || !n.answers() {
+	if !m.Quorate || !n.hasReported() {
 		return
 	}
 	m.freeSlot() // re-evaluate the queued operations, which chose their nodes using the old report

@@ -4,9 +4,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// record adds an entry to the history on every node. The entry ends at the current time, which is also the
+// addHistory adds an entry to the history on every node. The entry ends at the current time, which is also the
 // default for e.Began.
-func (m *Manager) record(e cluster.Entry) {
+func (m *Manager) addHistory(e cluster.Entry) {
 	if e.Began == 0 {
 		e.Began = m.Now
 	}
@@ -14,9 +14,9 @@ func (m *Manager) record(e cluster.Entry) {
 	m.do(History{e})
 }
 
-// recordJob adds a finished job to the history.
-func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.NodeID) {
-	if j.Kind == look && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
+// addJobHistory adds a finished job to the history.
+func (m *Manager) addJobHistory(s *service, j *job, r cluster.Result, owner cluster.NodeID) {
+	if j.Kind == locateOnly && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
 		return // the owner is unchanged, and no new duplicate instance was found
 	}
 	if j.Retry && s.State == cluster.Stopped {
@@ -30,7 +30,7 @@ func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.
 	if r != cluster.Success && owner == 0 && j.Kind != stop && j.Kind != disable {
 		e.To = j.Node // the node where the job failed
 	}
-	m.record(e)
+	m.addHistory(e)
 }
 
 // what returns the name under which the job appears in the history.
@@ -40,9 +40,9 @@ func (j *job) what() string {
 		return string(j.Request.Verb)
 	case j.Remedy:
 		return string(recovery)
-	case j.Kind == look && len(j.RunningOn) > 1:
+	case j.Kind == locateOnly && len(j.RunningOn) > 1:
 		return "doubled"
-	case j.Kind == look:
+	case j.Kind == locateOnly:
 		return "adopt"
 	case j.Drain != 0 && j.Drain == j.Target && j.Kind != recovery:
 		return "undrain"

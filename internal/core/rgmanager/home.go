@@ -38,7 +38,7 @@ func (m *Manager) updateHome(s *service, j *job) {
 // drained. If the move is only temporarily impossible, the service keeps its home node and returns later.
 func (m *Manager) returnMove(s *service) *job {
 	id := s.Home
-	if m.paused() || id == 0 || m.node(id).Drained {
+	if m.inMaintenance() || id == 0 || m.node(id).Drained {
 		return nil
 	}
 	staysOff := s.State == cluster.Disabled || s.State == cluster.Failed

@@ -8,11 +8,11 @@ import "slices"
 // whenever the node's cmand restarts or loses its state. The answer echoes the stamp. Manager.current is
 // the only place that drops answers from earlier incarnations.
 
-// stamped returns the action stamped with the current incarnation of its node. An action that is not an
+// withIncarnation returns the action stamped with the current incarnation of its node. An action that is not an
 // operation is returned unchanged.
-func (m *Manager) stamped(a Action) Action {
+func (m *Manager) withIncarnation(a Action) Action {
 	if o, ok := a.(operation); ok {
-		return o.stamped(m.node(a.Node()).Incarnation)
+		return o.withIncarnation(m.node(a.Node()).Incarnation)
 	}
 	return a
 }
@@ -32,20 +32,20 @@ func (m *Manager) current(ev Event) (Event, bool) {
 
 // operation is an action that carries an incarnation stamp in its Op.
 type operation interface {
-	stamped(incarnation uint64) Action
+	withIncarnation(incarnation uint64) Action
 }
 
-func (a Probe) stamped(i uint64) Action       { a.Op.Incarnation = i; return a }
-func (a Start) stamped(i uint64) Action       { a.Op.Incarnation = i; return a }
-func (a Stop) stamped(i uint64) Action        { a.Op.Incarnation = i; return a }
-func (a Migrate) stamped(i uint64) Action     { a.Op.Incarnation = i; return a }
-func (a Convalesce) stamped(i uint64) Action  { a.Op.Incarnation = i; return a }
-func (a Fence) stamped(i uint64) Action       { a.Op.Incarnation = i; return a }
-func (a StopFencing) stamped(i uint64) Action { a.Op.Incarnation = i; return a }
-func (a Unfence) stamped(i uint64) Action     { a.Op.Incarnation = i; return a }
-func (a Stage) stamped(i uint64) Action       { a.Op.Incarnation = i; return a }
-func (a Activate) stamped(i uint64) Action    { a.Op.Incarnation = i; return a }
-func (a Find) stamped(i uint64) Action {
+func (a Probe) withIncarnation(i uint64) Action       { a.Op.Incarnation = i; return a }
+func (a Start) withIncarnation(i uint64) Action       { a.Op.Incarnation = i; return a }
+func (a Stop) withIncarnation(i uint64) Action        { a.Op.Incarnation = i; return a }
+func (a Migrate) withIncarnation(i uint64) Action     { a.Op.Incarnation = i; return a }
+func (a Convalesce) withIncarnation(i uint64) Action  { a.Op.Incarnation = i; return a }
+func (a Fence) withIncarnation(i uint64) Action       { a.Op.Incarnation = i; return a }
+func (a StopFencing) withIncarnation(i uint64) Action { a.Op.Incarnation = i; return a }
+func (a Unfence) withIncarnation(i uint64) Action     { a.Op.Incarnation = i; return a }
+func (a Stage) withIncarnation(i uint64) Action       { a.Op.Incarnation = i; return a }
+func (a Activate) withIncarnation(i uint64) Action    { a.Op.Incarnation = i; return a }
+func (a Find) withIncarnation(i uint64) Action {
 	for at := range a.Services {
 		a.Services[at].Op.Incarnation = i
 	}

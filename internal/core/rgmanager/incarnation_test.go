@@ -40,7 +40,7 @@ func TestOtherLife(t *testing.T) {
 		want Lifecycle
 	}{{first, joining}, {late, joining}, {second, ready}} {
 		m.Step(Probed{Op: answer.op, Node: 1})
-		if state, err := m.Lifecycle(1); state != answer.want || err != nil {
+		if state, err := m.CheckInvariants(1); state != answer.want || err != nil {
 			t.Errorf("after the answer to %s the node is %s, %v; want %s", answer.op, state, err, answer.want)
 		}
 	}

@@ -47,7 +47,7 @@ func (m *Manager) impairedCause(s *service) string {
 	} else if s.State == cluster.Started && s.Backoff.Attempts > 0 && s.Job == nil {
 		causes = append(causes, "it has just been resumed after an I/O error")
 	}
-	if s.State == cluster.Started && m.suffers(s, s.Owner, harmsRunningVM) {
+	if s.State == cluster.Started && m.hasProblem(s, s.Owner, harmsRunningVM) {
 		causes = append(causes, "on "+m.nodeName(s.Owner)+", "+m.problems(s, s.Owner, harmsRunningVM))
 	}
 	if m.storageHangs(s) && m.node(s.Owner).Spared != "" {
@@ -68,7 +68,7 @@ func (m *Manager) shouldRun(s *service) bool {
 // noteStopper records in StoppedBy why a finished job left the service without an owner: a stop request, a
 // failed disable, or a recovery.
 func (m *Manager) noteStopper(s *service, j *job) {
-	if j.Kind == look {
+	if j.Kind == locateOnly {
 		return
 	}
 	s.StoppedBy = ""
@@ -84,15 +84,15 @@ func (m *Manager) downCause(s *service) string {
 	switch {
 	case s.State == cluster.Disabled:
 		return strings.TrimSuffix("its recovery policy disabled it; "+m.lastFailure(s), "; ")
-	case m.paused():
+	case m.inMaintenance():
 		return m.maintenancePhase().Notice()
 	case m.Locked:
 		return "the cluster is locked (clusvcadm -l)"
 	case !m.dependencyMet(s):
 		return "its dependency " + s.conf.Depend + " is not started"
 	}
-	if why := m.whyFull(s, s.AwaitsRoom); !why.IsZero() {
-		return reason.New(whyAwaitsRoom, why).String()
+	if why := m.whyFull(s, s.AwaitsCapacity); !why.IsZero() {
+		return reason.New(whyAwaitsCapacity, why).String()
 	}
 	rate := m.rater(s, m.eligible())
 	for _, id := range m.nodeIDs() {

@@ -64,7 +64,7 @@ func TestIncidents(t *testing.T) {
 
 func TestIncidentsNameTheResource(t *testing.T) {
 	m := managerAfter(t, "status")
-	r, _ := m.Record("service:a")
+	r, _ := m.Ownership("service:a")
 	m.Step(rgmanager.Partial{Node: 3, Service: "service:a", Op: r.Op, Partial: true, Resources: "script:report"})
 	if got, want := incidentsOf(m), "service:a is degraded: non-critical resource script:report failed"; got != want {
 		t.Errorf("%q; want %q", got, want)

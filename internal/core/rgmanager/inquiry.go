@@ -78,7 +78,7 @@ func (e Inquired) String() string { return fmt.Sprintf("inquired about %d: %q", 
 func (m *Manager) fenceAtStartup(id cluster.NodeID) {
 	v := victim{Why: reason.New(whyNeverJoined), AtStartup: true}
 	// Only with two_node can an absent node have a quorum of its own without an administrator's help.
-	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.anyRecalls(func(r Recollection) bool { return r.leftRunning(id) })
+	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.anyLastKnown(func(r LastKnown) bool { return r.leftRunning(id) })
 	m.makeVictim(id, v, m.conf.FenceDaemon.PostJoinDelay)
 }
 
@@ -96,7 +96,7 @@ func (m *Manager) inquire(id cluster.NodeID) {
 // awaitInquiry holds a victim back, and schedules the next inquiry about it.
 func (m *Manager) awaitInquiry(id cluster.NodeID, pause time.Duration) {
 	if n := m.node(id); n.State != awaitAck {
-		m.move(id, awaitAck)
+		m.setNodeState(id, awaitAck)
 		n.Victim.Inquiry = m.nextOp()
 	}
 	m.startTimer(pause, inquiryTimer, id)
@@ -121,7 +121,7 @@ func (m *Manager) inquired(ev Inquired) {
 	case v.Suspected && !ruledOut:
 		m.spareAtStartup(ev.About, whyMayRunCluster)
 	default:
-		m.move(ev.About, fencePending)
+		m.setNodeState(ev.About, fencePending)
 		m.beginRound(ev.About)
 	}
 }
@@ -131,6 +131,6 @@ func (m *Manager) spareAtStartup(id cluster.NodeID, code reason.Code) {
 	if v := &m.node(id).Victim; v.Error.Code != code {
 		v.Error = reason.New(code, m.nodeName(id))
 		m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), v.Error)
-		m.tell(id, "not fenced: ", v.Error)
+		m.reportFenceFailure(id, "not fenced: ", v.Error)
 	}
 }

@@ -98,7 +98,7 @@ func (m *Manager) LoadState(st cluster.Status) {
 		}
 		m.Nodes[member.ID] = n
 	}
-	m.ids, m.ledger, m.agenda = nil, nil, nil
+	m.ids, m.ledger, m.activeSet = nil, nil, nil
 	for _, svc := range st.Services {
 		s := m.Services[svc.Name]
 		if s == nil {
@@ -111,7 +111,7 @@ func (m *Manager) LoadState(st cluster.Status) {
 		switch {
 		case s.Owner != 0:
 			s.suspect(s.Owner)
-		case s.State == cluster.Failed && m.node(s.LastOwner).takesPart():
+		case s.State == cluster.Failed && m.node(s.LastOwner).isMember():
 			s.suspect(s.LastOwner) // the service's stop failed on that node
 		}
 	}

@@ -174,6 +174,6 @@ func (m *Manager) Durable(r Revision) bool {
 	if byVotes && !m.tally(m.conf, m.nodesWhere(has)).Enough() {
 		return false
 	}
-	allMembers := !m.anyNode(func(n *node) bool { return n.takesPart() && !has(n) })
-	return byVotes && !m.conf.DisjointQuorums() || allMembers && m.StampDurable()
+	allMembers := !m.anyNode(func(n *node) bool { return n.isMember() && !has(n) })
+	return byVotes && !m.conf.DisjointQuorums() || allMembers && m.EpochStampDurable()
 }

@@ -23,7 +23,7 @@ const (
 	convalesce     kind = "convalesce"       // clusvcadm -c
 	leave          kind = "leave"            // the service's node is leaving
 	remove         kind = "remove"           // the service was removed from cluster.conf
-	look           kind = "look"             // ask all nodes whether they run the service
+	locateOnly     kind = "look"             // ask all nodes whether they run the service
 )
 
 // phase identifies the result that a job is waiting for. A start goes through the phases finding and
@@ -56,10 +56,10 @@ type job struct {
 	Target cluster.NodeID
 	// Tried lists the nodes on which the job has failed.
 	Tried cluster.NodeIDs
-	// Relocating is set if other nodes are tried in turn, because the service cannot start on Origin or its
+	// TryOtherNodes is set if other nodes are tried in turn, because the service cannot start on Origin or its
 	// recovery must move it. In a job of kind disable, the field instead means that the service becomes
 	// disabled even if the stop fails, as when a failed service is disabled.
-	Relocating bool
+	TryOtherNodes bool `json:"Relocating"`
 	// LastResort is set if no other node could start the service, and Origin is tried once more.
 	LastResort bool
 	// Joined lists the nodes that have become available since the job began. A move to them, or a start on
@@ -139,20 +139,20 @@ func (m *Manager) begin(s *service, j *job) {
 		placed[s.location()]--
 		defer func() { placed[s.location()]++ }()
 	}
-	m.wake(s)
+	m.markActive(s)
 	s.Job, s.SlotWait, s.StuckOn = j, nil, 0
 	defer m.book(s)
-	if j.Kind != look {
+	if j.Kind != locateOnly {
 		m.setUnmanagedOn(s, 0)
-		s.AwaitsRoom = nil
+		s.AwaitsCapacity = nil
 	}
 	j.Began, j.From = m.Now, s.Owner
 	m.countJob(s, j)
 	switch j.Kind {
-	case look:
+	case locateOnly:
 		m.locate(s, finding, m.answering())
 	case start, enable:
-		if j.Relocating {
+		if j.TryOtherNodes {
 			m.laterFor(s, m.tryNextNode)
 			return
 		}
@@ -242,7 +242,7 @@ func (m *Manager) stopNow(s *service) {
 	j.Phase = stopping
 	m.acquire(s)
 	op := m.opOf(s)
-	if n := m.node(j.Node); n.down() || !n.answers() && !s.MayRun.Has(j.Node) {
+	if n := m.node(j.Node); n.down() || !n.hasReported() && !s.MayRun.Has(j.Node) {
 		m.laterFor(s, func(s *service) { m.jobDone(s, Done{Op: op, Node: j.Node}) })
 		return
 	}

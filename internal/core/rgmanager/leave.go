@@ -16,7 +16,7 @@ const LongestEvacuation = 25 * time.Minute
 // leaving begins a node's graceful shutdown. The node's services are stopped or migrated, so that other nodes
 // can run them, and the node's cmand is then allowed to exit.
 func (m *Manager) leaving(ev Leaving) {
-	if !m.node(ev.Node).takesPart() {
+	if !m.node(ev.Node).isMember() {
 		return
 	}
 	if ev.All {
@@ -30,12 +30,12 @@ func (m *Manager) leaving(ev Leaving) {
 
 func (m *Manager) beginLeave(ev Leaving) {
 	n := m.node(ev.Node)
-	if !n.takesPart() || n.leaves() {
+	if !n.isMember() || n.leaves() {
 		return
 	}
-	m.move(ev.Node, leaving)
+	m.setNodeState(ev.Node, leaving)
 	m.forgetVacated(ev.Node)
-	if ev.Host {
+	if ev.HostShutdown {
 		n.Policy = m.conf.ShutdownPolicy
 	}
 	if n.Policy == conf.ShutdownMigrate {
@@ -45,7 +45,7 @@ func (m *Manager) beginLeave(ev Leaving) {
 		}
 		m.startTimer(m.conf.ShutdownTimeout, evacuateTimer, ev.Node)
 	}
-	for _, id := range m.nodesWhere((*node).takesPart) {
+	for _, id := range m.nodesWhere((*node).isMember) {
 		m.note(id, "notice", "Member %d shutting down", ev.Node)
 	}
 }
@@ -73,8 +73,8 @@ func (m *Manager) depart() {
 		if m.Quorate {
 			m.vacateNode(id, stranded)
 		}
-		if !stranded && (!m.Quorate || m.OnlyVotes(id) && m.mayGo(id)) {
-			m.move(id, released)
+		if !stranded && (!m.Quorate || m.OnlyVotes(id) && m.mayExit(id)) {
+			m.setNodeState(id, released)
 			m.do(Depart{On: id})
 		} else if (n.CatchUpBy != 0 || len(m.unresolved(id)) > 0) && !m.timerRuns(departTimer, id) {
 			m.startTimer(3*time.Second, departTimer, id)
@@ -133,8 +133,8 @@ func (m *Manager) shutdownMove(s *service) *job {
 	m.setHome(s, id)
 	s.Vacated = id
 	why := whyNodeShutdown
-	if m.node(id).Condemned != nil {
-		why = whyNodeCondemned
+	if m.node(id).PendingEviction != nil {
+		why = whyNodeEvictionPending
 	}
 	return &job{Kind: migrate, Origin: id, Target: target, Drain: id, Why: reason.New(why, m.nodeName(id), m.why(s, target, online))}
 }
@@ -197,13 +197,13 @@ func (m *Manager) holdFor(id cluster.NodeID, s *service) {
 // returned and reported its services.
 func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	// The node must first be unfenced and have its shared storage ready.
-	if n := m.node(id); s.FrozenUntil != id || n.takesPart() && !n.cutOff() && (m.keptOut(id) || n.Shared.FailbackDue) {
+	if n := m.node(id); s.FrozenUntil != id || n.isMember() && !n.fabricFenced() && (m.excluded(id) || n.Shared.FailbackDue) {
 		return
 	}
 	s.Frozen, s.FrozenUntil = false, 0
 	s.Home = id // in case the service cannot start yet
 	idle := s.Job == nil && s.State == cluster.Stopped
-	mayStart := !m.Locked && !m.paused() && m.dependencyMet(s) && len(m.blockers(s, 0)) == 0
+	mayStart := !m.Locked && !m.inMaintenance() && m.dependencyMet(s) && len(m.blockers(s, 0)) == 0
 	if idle && mayStart && m.fit(s, id, m.eligible()).Allowed() && !m.passedOver(s, id) {
 		m.begin(s, &job{Kind: start, Origin: id, Why: reason.New(whyNodeBack, m.nodeName(id))})
 	}
@@ -213,7 +213,7 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 // still be running there. If the node only waits for its VM records to be stored, its services start elsewhere
 // without waiting for its exit.
 func (m *Manager) departAgain(id cluster.NodeID) {
-	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.answers() || !m.Quorate {
+	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.hasReported() || !m.Quorate {
 		return
 	}
 	if m.node(id).CatchUpBy != 0 {
@@ -229,7 +229,7 @@ func (m *Manager) departAgain(id cluster.NodeID) {
 		if len(s.DuplicateOn) > 1 { // an administrator has started a second instance on this node
 			m.do(Stop{Op: m.nextOp(), On: id, Service: s.name})
 		}
-		m.begin(s, &job{Kind: look, Origin: id, Why: reason.New(whyNodeLeaving, m.nodeName(id))})
+		m.begin(s, &job{Kind: locateOnly, Origin: id, Why: reason.New(whyNodeLeaving, m.nodeName(id))})
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Lifecycle is the state of a node. It shows whether the node's cmand is a member and, if not, how far the
 // node's fencing has progressed. Fencing allows its services to start elsewhere. The state is stored once per
-// node, and only Manager.move changes it. Predicates such as node.takesPart are derived from it.
+// node, and only Manager.setNodeState changes it. Predicates such as node.isMember are derived from it.
 type Lifecycle string
 
 // The states of a node. The diagram is in README.md.
@@ -45,10 +45,10 @@ const (
 	awaitAck Lifecycle = "await ack"
 )
 
-// lifecycleMoves lists the states that may follow each state. A node that is not a member enters the state
+// lifecycleTransitions lists the states that may follow each state. A node that is not a member enters the state
 // down only when it is known to be off: its fencing was confirmed, an administrator acknowledged it, or
 // clean_start exempts it from fencing.
-var lifecycleMoves = map[Lifecycle][]Lifecycle{
+var lifecycleTransitions = map[Lifecycle][]Lifecycle{
 	down:         {dormant, fencePending},
 	unknown:      {dormant, down, lost, fencePending},
 	dormant:      {joining, leaving, down, unknown},
@@ -65,7 +65,7 @@ var lifecycleMoves = map[Lifecycle][]Lifecycle{
 
 // lifecycleTimers lists the node states in which each kind of timer may run. The timer is cancelled when
 // the node leaves those states. A timer that is not listed has another owner, such as a job or a
-// fence_node result (node.ByHand), and is cancelled with that owner.
+// fence_node result (node.ManualFence), and is cancelled with that owner.
 var lifecycleTimers = map[purpose][]Lifecycle{
 	graceTimer:    {lost},
 	fenceTimer:    {fencePending},
@@ -80,8 +80,8 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	unfenceTimer:  {joining, ready, leaving, released},
 }
 
-// takesPart reports whether the node's cmand is a member.
-func (n *node) takesPart() bool {
+// isMember reports whether the node's cmand is a member.
+func (n *node) isMember() bool {
 	switch n.State {
 	case dormant, joining, ready, leaving, released:
 		return true
@@ -89,9 +89,9 @@ func (n *node) takesPart() bool {
 	return false
 }
 
-// answers reports whether the node has reported which services it runs, and so can be queried again. This
+// hasReported reports whether the node has reported which services it runs, and so can be queried again. This
 // includes a leaving node.
-func (n *node) answers() bool { return n.State == ready || n.Probed }
+func (n *node) hasReported() bool { return n.State == ready || n.Probed }
 
 // AwaitsProbe reports whether any joining member has yet to report which services it runs.
 func (m *Manager) AwaitsProbe() bool {
@@ -117,19 +117,19 @@ func (l Lifecycle) victim() bool {
 	return false
 }
 
-// move changes a node's state. It cancels the timers of the old state and any running fence agent, and
+// setNodeState changes a node's state. It cancels the timers of the old state and any running fence agent, and
 // clears the fields that only the old state uses.
 //
-// A transition that lifecycleMoves does not list is still made, because a panic would crash every cmand at
-// once. Manager.Lifecycle returns it as an error, which test scenarios and simulations check.
-func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
+// A transition that lifecycleTransitions does not list is still made, because a panic would crash every cmand at
+// once. Manager.CheckInvariants returns it as an error, which test scenarios and simulations check.
+func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	n := m.node(id)
 	from := n.State
 	if from == to {
 		return
 	}
-	if !slices.Contains(lifecycleMoves[from], to) && m.unlisted == nil {
-		m.unlisted = fmt.Errorf("%s goes from %s to %s", m.nodeName(id), from, to)
+	if !slices.Contains(lifecycleTransitions[from], to) && m.violation == nil {
+		m.violation = fmt.Errorf("%s goes from %s to %s", m.nodeName(id), from, to)
 	}
 	if v := n.Victim; from == fencing && v.Op != (Op{}) {
 		m.do(StopFencing{Op: v.Op, On: v.By, Victim: id})
@@ -145,27 +145,27 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	case !from.victim():
 		n.Victim = victim{Since: m.Now}
 	}
-	m.reprieve(id)
+	m.cancelEviction(id)
 	n.Restarting = n.Restarting && to != down && !to.victim()
-	n.SaidOff = to == down && !n.takesPart()
-	n.Probed = n.answers() && (to == leaving || to == released)
+	n.ConfirmedOff = to == down && !n.isMember()
+	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {
 		n.Policy, n.Until = "", 0
 	}
-	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.answers(), 0
-	if !n.takesPart() {
+	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.hasReported(), 0
+	if !n.isMember() {
 		n.Health, n.DeviceLost, n.DeviceUnreported = health{}, false, false
 	}
 }
 
-// Lifecycle returns a node's state. It also returns an error if any node has made a transition that
-// lifecycleMoves does not list, or if the node's other data is inconsistent with its state. Scenarios and
+// CheckInvariants returns a node's state. It also returns an error if any node has made a transition that
+// lifecycleTransitions does not list, or if the node's other data is inconsistent with its state. Scenarios and
 // simulations check for that error after each event.
-func (m *Manager) Lifecycle(id cluster.NodeID) (Lifecycle, error) {
+func (m *Manager) CheckInvariants(id cluster.NodeID) (Lifecycle, error) {
 	n := m.node(id)
 	state := n.State
-	if m.unlisted != nil {
-		return state, m.unlisted
+	if m.violation != nil {
+		return state, m.violation
 	}
 	counts := func(p purpose) bool { return m.timerRuns(p, id) }
 	for _, wrong := range []struct {

@@ -21,7 +21,7 @@ func TestStateDiagrams(t *testing.T) {
 	}
 	services, nodes, _ := strings.Cut(string(text), "## Node states")
 	compareDiagram(t, services, transitions)
-	compareDiagram(t, nodes, lifecycleMoves)
+	compareDiagram(t, nodes, lifecycleTransitions)
 }
 
 func compareDiagram[S comparable](t *testing.T, diagram string, table map[S][]S) {
@@ -49,7 +49,7 @@ func TestUnlistedTransition(t *testing.T) {
 	s := m.Services["vm:a"]
 	s.State = cluster.Failed
 	m.transition(s, cluster.Starting)
-	if _, err := m.Lifecycle(1); s.State != cluster.Starting || err == nil {
+	if _, err := m.CheckInvariants(1); s.State != cluster.Starting || err == nil {
 		t.Errorf("got %s, %v; want starting and an error", s.State, err)
 	}
 }
@@ -57,9 +57,9 @@ func TestUnlistedTransition(t *testing.T) {
 // TestFabricStates applies every event in every state, and compares the result with a model
 // of three independent flags.
 func TestFabricStates(t *testing.T) {
-	type model struct{ Unfenced, CutOff, Perhaps bool }
+	type model struct{ Unfenced, FabricFenced, Perhaps bool }
 	modelOf := func(s storage) model {
-		return model{s.unfenced(), s.cutOff(), s.maybeCutOff() || s.Access == accessFenced}
+		return model{s.unfenced(), s.fabricFenced(), s.maybeFabricFenced() || s.Access == accessFenced}
 	}
 	for name, tt := range map[string]struct {
 		change accessChange
@@ -67,10 +67,10 @@ func TestFabricStates(t *testing.T) {
 	}{
 		"reboot":            {onReboot, func(s *model) { *s = model{} }},
 		"unfenced":          {onUnfenced, func(s *model) { *s = model{Unfenced: true} }},
-		"reported unfenced": {onReportedUnfenced, func(s *model) { s.Unfenced = s.Unfenced || !s.CutOff && !s.Perhaps }},
+		"reported unfenced": {onReportedUnfenced, func(s *model) { s.Unfenced = s.Unfenced || !s.FabricFenced && !s.Perhaps }},
 		"unfence required":  {onUnfenceRequired, func(s *model) { s.Unfenced = false }},
 		"agent started":     {onAgentStarted, func(s *model) { s.Perhaps = true }},
-		"fenced":            {onFenced, func(s *model) { s.CutOff, s.Unfenced = true, false }},
+		"fenced":            {onFenced, func(s *model) { s.FabricFenced, s.Unfenced = true, false }},
 	} {
 		for _, from := range []access{accessNone, accessGranted, accessAttempted, accessDoubtful, accessFenced, accessLost} {
 			s := storage{Access: from}
@@ -90,11 +90,11 @@ func TestUnlistedMove(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if state, err := m.Lifecycle(1); state != unknown || err != nil {
+	if state, err := m.CheckInvariants(1); state != unknown || err != nil {
 		t.Fatalf("a new node is %s, %v; want %s", state, err, unknown)
 	}
-	m.move(1, ready)
-	if state, err := m.Lifecycle(1); state != ready || err == nil {
+	m.setNodeState(1, ready)
+	if state, err := m.CheckInvariants(1); state != ready || err == nil {
 		t.Errorf("after a move that is not listed: %s, %v; want %s and an error", state, err, ready)
 	}
 }
@@ -106,17 +106,17 @@ func TestStateOwnsTimersAndAgents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.move(2, fencePending)
+	m.setNodeState(2, fencePending)
 	m.startTimer(1, fenceTimer, 2)
 	m.startTimer(1, outliveTimer, 2)
-	m.move(2, fencing)
+	m.setNodeState(2, fencing)
 	if m.timerRuns(fenceTimer, 2) || !m.timerRuns(outliveTimer, 2) {
 		t.Errorf("fencing: the delay counts: %t, its VMs may run: %t; want false, true", m.timerRuns(fenceTimer, 2), m.timerRuns(outliveTimer, 2))
 	}
 	op := m.nextOp()
 	m.node(2).Victim.Op, m.node(2).Victim.By = op, 1
 	m.actions = nil
-	m.move(2, dormant)
+	m.setNodeState(2, dormant)
 	if want := (StopFencing{Op: op, On: 1, Victim: 2}); len(m.actions) != 1 || m.actions[0] != want {
 		t.Errorf("it came back while an agent was under way: %v, want %v", m.actions, want)
 	}
@@ -131,12 +131,12 @@ func TestNodeNeverNil(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := m.node(9); !n.down() || n.takesPart() || m.lists(9) {
+	if n := m.node(9); !n.down() || n.isMember() || m.lists(9) {
 		t.Errorf("node 9 is %+v, want it to be down", n)
 	}
 	m.Quorate = true
-	for _, ev := range []Event{Probed{Node: 9}, Leaving{Node: 9}, Fenced{Victim: 9}, Unfenced{Node: 9, ByHand: "root"}, Found{Node: 9},
-		Acknowledged{Node: 9}, Sighted{Node: 9}, Broken{Node: 9}, Request{Verb: "drain", Target: 9}} {
+	for _, ev := range []Event{Probed{Node: 9}, Leaving{Node: 9}, Fenced{Victim: 9}, Unfenced{Node: 9, User: "root"}, Found{Node: 9},
+		Acknowledged{Node: 9}, UnexpectedState{Node: 9}, Broken{Node: 9}, Request{Verb: "drain", Target: 9}} {
 		m.Step(ev)
 	}
 	if len(m.Nodes) != 1 {
@@ -155,10 +155,10 @@ func TestNeverOff(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.node(2).State, m.node(2).Host = tt.from, "boot 1"
-		m.move(2, down)
+		m.node(2).State, m.node(2).BootID = tt.from, "boot 1"
+		m.setNodeState(2, down)
 		m.actions = nil
-		m.join(2, Member{Node: 2, Host: tt.host})
+		m.join(2, Member{Node: 2, BootID: tt.host})
 		alarm := slices.ContainsFunc(m.actions, func(a Action) bool { n, ok := a.(Note); return ok && n.Level == "crit" })
 		if alarm != tt.alarm {
 			t.Errorf("it was %s, and is back with %s: alarm %t, want %t", tt.from, tt.host, alarm, tt.alarm)
@@ -178,7 +178,7 @@ func TestUnfencedOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.join(2, Member{Node: 2, Host: "boot", Unfenced: before})
+		m.join(2, Member{Node: 2, BootID: "boot", Unfenced: before})
 		m.admit(2)
 		if again := slices.ContainsFunc(m.actions, func(a Action) bool { _, ok := a.(Unfence); return ok }); again == before {
 			t.Errorf("it was unfenced: %t, and is now: %t", before, again)

@@ -60,7 +60,7 @@ func (m *Manager) WatchdogMode(id cluster.NodeID) WatchdogMode {
 	switch {
 	case !m.Quorate:
 		return ""
-	case !m.Maintenance.On || m.CutOff(id):
+	case !m.Maintenance.On || m.FabricFenced(id):
 		return Armed
 	case len(m.unstored()) == 0:
 		return Disarmed
@@ -82,8 +82,8 @@ func (r Request) allowedInMaintenance() bool {
 	return false
 }
 
-// paused reports whether automatic operations on services are suspended.
-func (m *Manager) paused() bool { return m.Maintenance.Active() }
+// inMaintenance reports whether automatic operations on services are suspended.
+func (m *Manager) inMaintenance() bool { return m.Maintenance.Active() }
 
 func (m *Manager) maintenancePhase() cluster.Maintenance {
 	switch {
@@ -91,7 +91,7 @@ func (m *Manager) maintenancePhase() cluster.Maintenance {
 		return cluster.EnteringMaintenance
 	case m.Maintenance.On:
 		return cluster.InMaintenance
-	case m.paused():
+	case m.inMaintenance():
 		return cluster.LeavingMaintenance
 	}
 	return ""
@@ -99,14 +99,14 @@ func (m *Manager) maintenancePhase() cluster.Maintenance {
 
 // unstored returns the members that do not have the current intent on disk.
 func (m *Manager) unstored() cluster.NodeIDs {
-	return m.nodesWhere(func(n *node) bool { return n.takesPart() && n.Stored.Compare(m.Revision) < 0 })
+	return m.nodesWhere(func(n *node) bool { return n.isMember() && n.Stored.Compare(m.Revision) < 0 })
 }
 
 // switchMaintenance handles clusvcadm --maintenance. A request for the current mode makes all members confirm
 // that mode again.
 func (m *Manager) switchMaintenance(r Request) {
 	if result, why := m.switchRefusal(r); result != cluster.Success {
-		m.refuse(&r, result, 0, why)
+		m.replyNow(&r, result, 0, why)
 		return
 	}
 	m.Switch = &maintenanceSwitch{Request: r}
@@ -120,8 +120,8 @@ func (m *Manager) switchMaintenance(r Request) {
 }
 
 func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
-	missing := m.nodesWhere(func(n *node) bool { return !n.takesPart() && !n.down() })
-	unready := m.nodesWhere(func(n *node) bool { return n.takesPart() && n.State != ready })
+	missing := m.nodesWhere(func(n *node) bool { return !n.isMember() && !n.down() })
+	unready := m.nodesWhere(func(n *node) bool { return n.isMember() && n.State != ready })
 	offline := m.nodesWhere((*node).down)
 	busy := slices.IndexFunc(m.order, func(s *service) bool { return s.Job != nil || s.SlotWait != nil })
 	switch {
@@ -153,7 +153,7 @@ func (m *Manager) leaveMaintenance() {
 		m.Maintenance.On = false
 		m.intentChanged()
 		for _, id := range m.nodesWhere(func(n *node) bool { return n.State == awaitAck }) {
-			m.move(id, fencePending)
+			m.setNodeState(id, fencePending)
 			m.node(id).Victim.Error = reason.Reason{}
 			m.fence(id)
 		}
@@ -163,13 +163,13 @@ func (m *Manager) leaveMaintenance() {
 
 // suspendFencing postpones the fencing of a node until maintenance mode ends.
 func (m *Manager) suspendFencing(id cluster.NodeID) {
-	m.move(id, awaitAck)
+	m.setNodeState(id, awaitAck)
 	m.node(id).Victim.Error = reason.New(whyMaintenance)
 	m.note(0, "warning", "not fencing %s: maintenance mode is on", m.nodeName(id))
 }
 
 func (m *Manager) probeMembers() {
-	members := m.nodesWhere((*node).takesPart)
+	members := m.nodesWhere((*node).isMember)
 	for _, id := range members {
 		m.probe(id)
 	}
@@ -194,7 +194,7 @@ func (m *Manager) markArmed(id cluster.NodeID) {
 	}
 	m.Maintenance.Disarmed = m.Maintenance.Disarmed.Without(id)
 	m.intentChanged()
-	if m.paused() {
+	if m.inMaintenance() {
 		return
 	}
 	m.Maintenance = Maintenance{}
@@ -234,7 +234,7 @@ func (m *Manager) awaitedFencing() string {
 }
 
 func (m *Manager) endSwitch(result cluster.Result, why string) {
-	m.refuse(&m.Switch.Request, result, 0, why)
+	m.replyNow(&m.Switch.Request, result, 0, why)
 	m.Switch = nil
 	m.stopTimer(switchTimer, 0)
 }
@@ -270,7 +270,7 @@ func (m *Manager) switchTimedOut() {
 // update must wait if it changes services or nodes, because such a change could stop a service or add a
 // node that is not in Disarmed.
 func (m *Manager) maintenanceForbids(next *conf.Config) bool {
-	if !m.paused() {
+	if !m.inMaintenance() {
 		return false
 	}
 	sameNodes := slices.EqualFunc(m.conf.Nodes, next.Nodes, func(a, b conf.Node) bool { return a.ID == b.ID })

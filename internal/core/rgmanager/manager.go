@@ -29,11 +29,11 @@ type Manager struct {
 	// ids caches the sorted keys of state.Nodes, and `sorted` their values. If ids is nil, both must be rebuilt.
 	ids    []cluster.NodeID
 	sorted []*node
-	// agenda caches which services an event can affect. It is nil unless the latest event is one of the
-	// frequent types that accompany a VM start (see keepsAgenda).
-	agenda *agenda
-	// roomless includes every service that awaits room, in the order of `ranked`.
-	roomless []*service
+	// activeSet caches which services an event can affect. It is nil unless the latest event is one of the
+	// frequent types that accompany a VM start (see keepsActiveSet).
+	activeSet *activeSet
+	// awaitingCapacity includes every service that awaits room, in the order of `ranked`.
+	awaitingCapacity []*service
 	// placing is the service that Manager.placeEach is visiting, or nil.
 	placing *service
 	// uncached turns off the agenda and the counts of anti-affinity groups, for tests that compare decisions.
@@ -61,13 +61,13 @@ type Manager struct {
 	// prompted lists the services that the next Manager.reconcileMoves reads.
 	prompted []*service
 
-	// forecasting is set in the copy on which Manager.MayGo simulates a drain, and forecastObstacles is the result.
+	// forecasting is set in the copy on which Manager.SimulateDrain simulates a drain, and forecastObstacles is the result.
 	forecasting       bool
 	forecastObstacles obstacles
 
-	// unlisted records the first invariant violation, such as a state transition that is missing from the
-	// tables lifecycleMoves or transitions. Manager.Lifecycle reports it to the tests.
-	unlisted error
+	// violation records the first invariant violation, such as a state transition that is missing from the
+	// tables lifecycleTransitions or transitions. Manager.CheckInvariants reports it to the tests.
+	violation error
 }
 
 // New returns a manager that knows only the configuration, as in a cluster that is just forming. config is
@@ -131,7 +131,7 @@ func (m *Manager) index() {
 			s.mayBeQueued = true
 		}
 	}
-	m.ledger, m.agenda = nil, nil
+	m.ledger, m.activeSet = nil, nil
 	m.indexGroups()
 	m.markRetried()
 	m.rank()
@@ -172,11 +172,11 @@ func (m *Manager) Step(ev Event) []Action {
 	if !current {
 		return nil
 	}
-	m.prepareAgenda(ev)
-	m.movesDue = !keepsAgenda(ev)
+	m.prepareActiveSet(ev)
+	m.movesDue = !keepsActiveSet(ev)
 	m.apply(ev)
 	m.finishStep()
-	m.completeReboots()
+	m.issuePowerOns()
 	// Most events of a failover are probe results (Found). They change no timer unless they let a waiting
 	// service proceed.
 	if _, searched := ev.(Found); !searched || m.slotFreed {
@@ -193,7 +193,7 @@ func (m *Manager) apply(ev Event) {
 	case View:
 		m.membership(ev)
 		m.markUnlisted()
-		m.recordWatchdogs()
+		m.updateWatchdogs()
 	case Request:
 		m.request(ev)
 	case RebootRequest:
@@ -218,11 +218,11 @@ func (m *Manager) apply(ev Event) {
 		m.unfenced(ev)
 	case Probed:
 		m.probed(ev)
-		m.recordWatchdogs()
+		m.updateWatchdogs()
 	case Broken:
 		m.broken(ev)
-	case Sighted:
-		m.sighted(ev)
+	case UnexpectedState:
+		m.unexpectedState(ev)
 	case Partial:
 		m.partial(ev)
 	case RecordChanged:
@@ -241,7 +241,7 @@ func (m *Manager) apply(ev Event) {
 		m.acknowledged(ev)
 	case StorageChanged:
 		m.storageChanged(ev)
-		m.recordWatchdogs()
+		m.updateWatchdogs()
 	case DLMFenceRequested:
 		m.dlmFenceRequested(ev)
 	case Leaving:
@@ -253,7 +253,7 @@ func (m *Manager) apply(ev Event) {
 	case StoreFailed:
 		m.Tracker.StoreFailed(m.epochView(), ev.Node)
 	case DiskEpoch:
-		m.Tracker.DiskRead(m.quorumView(), ev.Ring, cluster.Stamp{Epoch: ev.Epoch, Missed: ev.Missed})
+		m.Tracker.DiskRead(m.quorumView(), ev.Ring, cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed})
 	case Measured:
 		m.measured(ev.Node, ev.Measurement)
 	case HealthChanged:
@@ -268,7 +268,7 @@ func (m *Manager) apply(ev Event) {
 }
 
 // do appends an action to the result of the current Step.
-func (m *Manager) do(a Action) { m.actions = append(m.actions, m.stamped(a)) }
+func (m *Manager) do(a Action) { m.actions = append(m.actions, m.withIncarnation(a)) }
 
 // note logs a message on node id, or on all members if id is 0.
 func (m *Manager) note(id cluster.NodeID, level, format string, args ...any) {
@@ -321,13 +321,13 @@ func (m *Manager) allNodes(yield func(cluster.NodeID, *node) bool) {
 
 // ready returns the nodes that may be given work, sorted.
 func (m *Manager) ready() cluster.NodeIDs {
-	return slices.DeleteFunc(m.answering(), func(id cluster.NodeID) bool { return m.Stopping || m.node(id).leaves() || m.keptOut(id) })
+	return slices.DeleteFunc(m.answering(), func(id cluster.NodeID) bool { return m.Stopping || m.node(id).leaves() || m.excluded(id) })
 }
 
 // answering returns the sorted nodes that can be asked which services they run. It includes nodes that are
 // leaving.
 func (m *Manager) answering() cluster.NodeIDs {
-	return m.nodesWhere((*node).answers)
+	return m.nodesWhere((*node).hasReported)
 }
 
 // nodesWhere returns the sorted nodes that satisfy a predicate.
@@ -356,7 +356,7 @@ func (m *Manager) nodesAmong(list cluster.NodeIDs, is func(*node) bool) cluster.
 // the cluster's timers and logs the messages that concern no particular node.
 func (m *Manager) lowestMember() cluster.NodeID {
 	for _, id := range m.nodeIDs() {
-		if m.node(id).takesPart() {
+		if m.node(id).isMember() {
 			return id
 		}
 	}

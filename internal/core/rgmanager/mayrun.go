@@ -42,13 +42,13 @@ func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
 }
 
 // checkEvidence records an invariant violation if a node is ruled out without valid evidence. The node must
-// be down, or be a member that has reported; nothing can be known about any other node. Manager.Lifecycle
+// be down, or be a member that has reported; nothing can be known about any other node. Manager.CheckInvariants
 // reports the violation to the tests.
 func (m *Manager) checkEvidence(name string, id cluster.NodeID, why evidence) {
 	n := m.node(id)
-	canReport := why != knownDown && n.takesPart()
-	if !n.down() && !canReport && m.unlisted == nil {
-		m.unlisted = fmt.Errorf("%s: node %d is ruled out as %s, but it is %s", name, id, why, n.State)
+	canReport := why != knownDown && n.isMember()
+	if !n.down() && !canReport && m.violation == nil {
+		m.violation = fmt.Errorf("%s: node %d is ruled out as %s, but it is %s", name, id, why, n.State)
 	}
 }
 

@@ -54,7 +54,7 @@ func writesMayRun(n ast.Node) bool {
 func TestRulingOutALostNodeIsReported(t *testing.T) {
 	m, _ := twoMembers(t, "", `<rm><vm name="a"/></rm>`)
 	m.ruleOut(m.Services["vm:a"], 2, probedThere)
-	if _, err := m.Lifecycle(1); err == nil || !strings.Contains(err.Error(), "node 2 is ruled out as probed") {
+	if _, err := m.CheckInvariants(1); err == nil || !strings.Contains(err.Error(), "node 2 is ruled out as probed") {
 		t.Errorf("Lifecycle reports %v; want the missing evidence", err)
 	}
 }

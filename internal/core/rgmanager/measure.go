@@ -49,7 +49,7 @@ func (m *Manager) sizeAuthority(s *service) cluster.NodeID { return cmp.Or(s.Own
 // Measures reports whether a node is responsible for reporting the size of a service.
 func (m *Manager) Measures(id cluster.NodeID, name string) bool {
 	s := m.Services[name]
-	return s != nil && (id == m.sizeAuthority(s) || id == s.Demand.By || !m.node(s.Demand.By).takesPart())
+	return s != nil && (id == m.sizeAuthority(s) || id == s.Demand.By || !m.node(s.Demand.By).isMember())
 }
 
 // changesDemand reports whether a reported size replaces the known one. Nodes can have different
@@ -91,7 +91,7 @@ func (m *Manager) measured(id cluster.NodeID, r Measurement) {
 	for name, size := range news.Sizes {
 		s := m.Services[name]
 		if s.Demand.Size != size {
-			m.wake(s)
+			m.markActive(s)
 			resized = true
 		}
 		s.Demand = demand{size, id}

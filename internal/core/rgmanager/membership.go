@@ -18,16 +18,16 @@ func (m *Manager) membership(ev View) {
 	if !wasQuorate || ev.Lapsed {
 		m.restoreIntent(ev.Intent, ev.ColdStart)
 	}
-	m.keepRecollections(ev)
+	m.keepLastKnown(ev)
 	m.freeSlot() // services that wait for a departed node must be reconsidered
 	m.resetStaleCheck(ev)
 	m.Ring, m.Quorate, m.LastOp = ev.Ring, ev.Quorate, max(m.LastOp, ev.LastOp)
 	if m.conf.VotesOf(ev.Online) == m.conf.VotesOf(m.nodeIDs()) {
-		m.ExpectedByHand = 0 // all nodes are back
-	} else if m.ExpectedByHand > 0 {
-		m.ExpectedByHand = m.conf.ExpectedAfter(ev.Online, m.ExpectedByHand)
+		m.ExpectedOverride = 0 // all nodes are back
+	} else if m.ExpectedOverride > 0 {
+		m.ExpectedOverride = m.conf.ExpectedAfter(ev.Online, m.ExpectedOverride)
 	}
-	if ev.Quorate && m.ExpectedByHand == 0 && !m.conf.QuorumCounts(ev.Online) {
+	if ev.Quorate && m.ExpectedOverride == 0 && !m.conf.QuorumCounts(ev.Online) {
 		m.note(0, "notice", "Waiting for quorum: the votes present (%d) are not a majority, and expected_votes %d is too low to be safe; to continue with these nodes, run cman_tool expected -e",
 			m.conf.VotesOf(ev.Online), m.conf.ExpectedVotes)
 		m.Quorate = false
@@ -79,7 +79,7 @@ func (m *Manager) membership(ev View) {
 		for _, s := range m.order {
 			m.answerLost(s, id)
 		}
-		if !m.node(id).takesPart() {
+		if !m.node(id).isMember() {
 			m.nodeLost(id, delay)
 		}
 	}
@@ -107,24 +107,24 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 		member, up := here[id]
 		n.Online = ev.Online.Has(id)
 		n.Restarting = n.Restarting && n.Online
-		if n.takesPart() && (!up || member.Incarnation != n.Incarnation) {
+		if n.isMember() && (!up || member.Incarnation != n.Incarnation) {
 			left = append(left, id)
 			clean := n.State == released || reasons[id] == cluster.LeftCleanly
-			idle := n.answers() && !m.busy(id) || len(m.mayRunOn(id)) == 0 && !m.paused()
+			idle := n.hasReported() && !m.busy(id) || len(m.mayRunOn(id)) == 0 && !m.inMaintenance()
 			if !up && clean && idle && !n.evicted() {
 				planned := n.leaves()
-				n.Departed, n.Lingers = planned && !ev.CorosyncStays, planned && ev.CorosyncStays
-				m.move(id, down)
+				n.Departed, n.StillVotes = planned && !ev.CorosyncStays, planned && ev.CorosyncStays
+				m.setNodeState(id, down)
 			} else {
-				m.move(id, unknown)
+				m.setNodeState(id, unknown)
 			}
 		}
-		if up && !n.takesPart() {
+		if up && !n.isMember() {
 			joined = append(joined, id)
 			m.join(id, member)
 		}
 		if up || !n.Online {
-			n.Departed, n.Lingers = false, false
+			n.Departed, n.StillVotes = false, false
 		}
 	}
 	return left, joined
@@ -134,15 +134,15 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 // as fenced if its host has rebooted since it was fenced.
 func (m *Manager) join(id cluster.NodeID, member Member) {
 	n := m.node(id)
-	if n.SaidOff && !n.cutOff() && n.Host == member.Host && member.Host != "" {
+	if n.ConfirmedOff && !n.fabricFenced() && n.BootID == member.BootID && member.BootID != "" {
 		m.neverOff(id)
 	}
 	// The node may have had its own quorum and started services, or may bring newer VM records.
 	if m.contested() || m.mayBringNewerState(n) {
 		m.mayRunAll(id)
 	}
-	m.move(id, dormant)
-	m.forgetByHand(id)
+	m.setNodeState(id, dormant)
+	m.forgetManualFence(id)
 	m.leavePowerAlone(id)
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	n.rejoin(member)
@@ -156,7 +156,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 func (m *Manager) neverOff(id cluster.NodeID) {
 	why := "the node was reported as powered off but rejoined without rebooting"
 	m.note(0, "crit", "fencing of %s is unreliable: %s; check its fence device", m.nodeName(id), why)
-	m.record(cluster.Entry{What: "fence", To: id, Result: cluster.Failure, Reason: why})
+	m.addHistory(cluster.Entry{What: "fence", To: id, Result: cluster.Failure, Reason: why})
 	m.mayRunAll(id)
 }
 
@@ -173,7 +173,7 @@ func (m *Manager) mayRunAll(id cluster.NodeID) {
 // manager does not act on such a quorum: those nodes may have a newer cluster.conf, and the members, who are
 // a minority, would fence them.
 func (m *Manager) lacksOwnQuorum() bool {
-	absent, here := m.nodesWhere(func(n *node) bool { return n.Online && !n.takesPart() }), m.nodesWhere((*node).takesPart)
+	absent, here := m.nodesWhere(func(n *node) bool { return n.Online && !n.isMember() }), m.nodesWhere((*node).isMember)
 	t := m.tally(m.conf, here)
 	if t.Enough() || len(absent) == 0 {
 		return false
@@ -187,7 +187,7 @@ func (m *Manager) lacksOwnQuorum() bool {
 // the device may have voted for the other nodes. If the votes of the whole membership were not enough for
 // quorum either, the votes of the subset are not checked.
 func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
-	kept, had := m.conf.Tally(rest, ring, m.ExpectedByHand), m.conf.Tally(ring, ring, m.ExpectedByHand)
+	kept, had := m.conf.Tally(rest, ring, m.ExpectedOverride), m.conf.Tally(ring, ring, m.ExpectedOverride)
 	return m.Quorate && (kept.EnoughWithoutDevice() || len(rest) == len(ring) || !had.Enough())
 }
 
@@ -197,8 +197,8 @@ func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 // services has stored the epoch, because its daemon sends no event before that write (local.Persist) is
 // durable.
 func (m *Manager) establish() {
-	heard, online := m.nodesWhere((*node).answers), m.online()
-	if m.tally(m.conf, heard).Enough() || len(heard) == len(online) {
+	reachable, online := m.nodesWhere((*node).hasReported), m.online()
+	if m.tally(m.conf, reachable).Enough() || len(reachable) == len(online) {
 		m.Tracker.Establish()
 	}
 }
@@ -218,29 +218,29 @@ func (m *Manager) form(superseded bool) {
 	m.state.Formed = true
 	m.closeBranches()
 	m.note(0, "notice", "Quorum formed")
-	m.record(cluster.Entry{What: "quorum", Reason: "formed"})
+	m.addHistory(cluster.Entry{What: "quorum", Reason: "formed"})
 	m.Queued = nil
-	m.recallDown()
-	m.recallWatchdogs()
+	m.restoreDownNodes()
+	m.restoreWatchdogs()
 	var mayRun cluster.NodeIDs
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)
 		switch {
-		case n.takesPart():
+		case n.isMember():
 		case n.down() && (!superseded || n.Online):
 			continue
 		case m.mayBeRestarting(id):
 			m.awaitRestart(id)
 		case m.trustedOff(id):
 			n.Shared.Unverified = true
-			m.move(id, down)
+			m.setNodeState(id, down)
 			continue
 		default:
 			m.fenceAtStartup(id)
 		}
 		mayRun = mayRun.With(id)
 	}
-	m.Recalled = nil
+	m.LastKnown = nil
 	for _, s := range m.order {
 		m.forgetObserved(s)
 		// A node that left cleanly stays in MayRun if it left a failed or frozen service behind.
@@ -249,9 +249,9 @@ func (m *Manager) form(superseded bool) {
 	m.resumeRolling()
 	for _, id := range m.nodeIDs() {
 		if m.node(id).State == released { // the node's cmand has not exited and may have services to stop
-			m.move(id, leaving)
+			m.setNodeState(id, leaving)
 		}
-		if m.node(id).takesPart() {
+		if m.node(id).isMember() {
 			m.admit(id)
 		}
 	}
@@ -273,7 +273,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 		m.unstage()
 		m.Update = nil
 	}
-	m.record(cluster.Entry{What: "quorum", Result: cluster.NoQuorum, Reason: "dissolved"})
+	m.addHistory(cluster.Entry{What: "quorum", Result: cluster.NoQuorum, Reason: "dissolved"})
 	m.Queued = nil
 	m.resetStep()
 	m.RollingStep.QuorumLost = stop && m.Rolling.active() != nil
@@ -292,8 +292,8 @@ func (m *Manager) forgetQuorum(stop bool) {
 		}
 		m.abandon(s, cluster.NoQuorum)
 		for _, id := range s.MayRun {
-			if stop && id != ending && m.node(id).takesPart() {
-				m.recordDestroyed(s, id)
+			if stop && id != ending && m.node(id).isMember() {
+				m.reportDestroyed(s, id)
 				m.do(Stop{Op: m.nextOp(), On: id, Service: s.name, Hard: true})
 			}
 		}
@@ -309,16 +309,16 @@ func (m *Manager) forgetQuorum(stop bool) {
 // the node.
 func (m *Manager) quorumLost(id cluster.NodeID) {
 	n := m.node(id)
-	m.forgetByHand(id)
+	m.forgetManualFence(id)
 	m.stopTimer(unfenceTimer, id)
 	n.Unfence, n.Probed = Op{}, false
 	switch {
 	case n.State == joining || n.State == ready:
-		m.move(id, dormant)
-	case !n.takesPart() && !n.down():
-		m.move(id, unknown)
+		m.setNodeState(id, dormant)
+	case !n.isMember() && !n.down():
+		m.setNodeState(id, unknown)
 	}
-	if n.takesPart() {
+	if n.isMember() {
 		m.note(id, "emerg", "#1: Quorum Dissolved")
 	}
 }
@@ -330,7 +330,7 @@ func (m *Manager) quorumLost(id cluster.NodeID) {
 func (m *Manager) reassignWork(left cluster.NodeIDs) {
 	by := m.lowestMember()
 	continues := func(id cluster.NodeID) bool {
-		return m.node(id).takesPart() && !left.Has(id)
+		return m.node(id).isMember() && !left.Has(id)
 	}
 	for _, op := range slices.Sorted(maps.Keys(m.Timers)) {
 		w := m.Timers[op]
@@ -340,7 +340,7 @@ func (m *Manager) reassignWork(left cluster.NodeIDs) {
 		w.On = by
 		m.do(w.wait())
 	}
-	for _, r := range m.Reboots {
+	for _, r := range m.PendingPowerOns {
 		if !continues(r.By) {
 			r.By, r.On = by, Op{}
 		}
@@ -351,7 +351,7 @@ func (m *Manager) reassignWork(left cluster.NodeIDs) {
 			continue
 		}
 		n.Victim.Op = Op{} // the agent died with the member that ran it
-		m.move(id, fencePending)
+		m.setNodeState(id, fencePending)
 		m.fence(id)
 	}
 }

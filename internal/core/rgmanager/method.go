@@ -31,7 +31,7 @@ func (m *Manager) fence(id cluster.NodeID) {
 func (m *Manager) beginRound(id cluster.NodeID) {
 	v := &m.node(id).Victim
 	v.By, v.Method, v.Tried = m.memberAfter(v.By), 0, nil
-	if m.CutOff(v.By) { // this member is itself fabric-fenced, so it must not fence the victim
+	if m.FabricFenced(v.By) { // this member is itself fabric-fenced, so it must not fence the victim
 		m.roundFailed(id)
 		return
 	}
@@ -41,7 +41,7 @@ func (m *Manager) beginRound(id cluster.NodeID) {
 
 // memberAfter returns the member with the next higher node ID. It wraps around to the lowest member.
 func (m *Manager) memberAfter(id cluster.NodeID) cluster.NodeID {
-	up := m.nodesWhere((*node).takesPart)
+	up := m.nodesWhere((*node).isMember)
 	if i := slices.IndexFunc(up, func(o cluster.NodeID) bool { return o > id }); i >= 0 {
 		return up[i]
 	}
@@ -68,7 +68,7 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 	v := &n.Victim
 	for ; v.Method == 0 || v.Method < len(methods); v.Method++ {
 		if v.Method < len(methods) {
-			if n.cutOff() && m.fabric(methods[v.Method]) {
+			if n.fabricFenced() && m.fabric(methods[v.Method]) {
 				// The victim is already fabric-fenced and has not rebooted since.
 				v.Fabric = true
 				m.fencingClaimed(id)
@@ -79,7 +79,7 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 				continue
 			}
 		}
-		m.move(id, fencing)
+		m.setNodeState(id, fencing)
 		v.Op = m.nextOp()
 		v.Fabric = v.Method < len(methods) && m.fabric(methods[v.Method])
 		v.Watchdog = v.Method < len(methods) && m.selfFencing(methods[v.Method])
@@ -96,7 +96,7 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 // fenceAction returns the Fence action for the victim's current method.
 func (m *Manager) fenceAction(id cluster.NodeID) Fence {
 	v := &m.node(id).Victim
-	split := slices.ContainsFunc(m.Reboots, func(r *reboot) bool { return r.Off == v.Op })
+	split := slices.ContainsFunc(m.PendingPowerOns, func(r *pendingPowerOn) bool { return r.Off == v.Op })
 	return Fence{Op: v.Op, On: v.By, Victim: id, Method: v.Method, SelfFence: m.selfFence(m.node(id)), Fabric: v.Fabric, Split: split}
 }
 
@@ -144,16 +144,16 @@ func (m *Manager) fenced(ev Fenced) {
 	n := m.node(ev.Victim)
 	switch {
 	case !m.lists(ev.Victim):
-		if h := ev.ByHand; h != nil {
+		if h := ev.FenceNode; h != nil {
 			m.do(Reply{On: h.From, ID: h.ID, Result: cluster.TargetDead})
 		}
 		return
-	case ev.ByHand != nil:
-		m.fenceNode(ev.Victim, *ev.ByHand)
+	case ev.FenceNode != nil:
+		m.fenceNode(ev.Victim, *ev.FenceNode)
 		return
 	case n.State != fencing || n.Victim.Op != ev.Op:
 		// The victim has rejoined, but the agent may have blocked its storage access anyway.
-		if n.takesPart() && n.maybeCutOff() && m.Quorate {
+		if n.isMember() && n.maybeFabricFenced() && m.Quorate {
 			n.apply(onUnfenceRequired)
 			m.unfence(ev.Victim)
 		}
@@ -170,12 +170,12 @@ func (m *Manager) fenced(ev Fenced) {
 		return
 	}
 	if v.Error = reason.Literal(ev.Error); len(ev.Attempts) == 0 {
-		m.tell(ev.Victim, "", v.Error)
+		m.reportFenceFailure(ev.Victim, "", v.Error)
 	}
-	if ev.CutOff {
-		m.selfCutOff(v.By)
+	if ev.FabricFenced {
+		m.selfFabricFenced(v.By)
 	}
-	if ev.Manual || ev.CutOff {
+	if ev.Manual || ev.FabricFenced {
 		// Skip the later methods: fence_manual waits for an administrator, and a member that is itself
 		// fabric-fenced must not continue.
 		m.roundFailed(ev.Victim)
@@ -185,15 +185,15 @@ func (m *Manager) fenced(ev Fenced) {
 	m.tryMethod(ev.Victim)
 }
 
-// selfCutOff handles a member that has detected that it is fabric-fenced, as happens to the losing side of
+// selfFabricFenced handles a member that has detected that it is fabric-fenced, as happens to the losing side of
 // a partition. Its services cannot write to shared storage.
-func (m *Manager) selfCutOff(id cluster.NodeID) {
+func (m *Manager) selfFabricFenced(id cluster.NodeID) {
 	n := m.node(id)
-	if !n.takesPart() || n.cutOff() {
+	if !n.isMember() || n.fabricFenced() {
 		return
 	}
 	n.apply(onFenced)
-	m.record(cluster.Entry{What: "fence", To: id, Reason: "the node detected that it is fenced from shared storage"})
+	m.addHistory(cluster.Entry{What: "fence", To: id, Reason: "the node detected that it is fenced from shared storage"})
 	m.admit(id)
 }
 
@@ -205,7 +205,7 @@ func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason
 	v.Tried = append(v.Tried, attempt{a, reason.Reason{Code: failure.Code, Args: failure.Args}})
 	if !failure.IsZero() {
 		v.Error = failure
-		m.tell(id, describe(a)+": ", failure)
+		m.reportFenceFailure(id, describe(a)+": ", failure)
 	}
 }
 
@@ -218,11 +218,11 @@ func describe(a cluster.Attempt) string {
 	return text
 }
 
-// maxTold limits the number of distinct failures that the history records for one victim.
-const maxTold = 64
+// maxReportedFailures limits the number of distinct failures that the history records for one victim.
+const maxReportedFailures = 64
 
-// tell adds a fencing failure to the history, unless the history already has it.
-func (m *Manager) tell(id cluster.NodeID, prefix string, why reason.Reason) {
+// reportFenceFailure adds a fencing failure to the history, unless the history already has it.
+func (m *Manager) reportFenceFailure(id cluster.NodeID, prefix string, why reason.Reason) {
 	v := &m.node(id).Victim
 	timeless := strings.Map(func(r rune) rune { // ignore digits, because agent output has timestamps
 		if r >= '0' && r <= '9' {
@@ -230,9 +230,9 @@ func (m *Manager) tell(id cluster.NodeID, prefix string, why reason.Reason) {
 		}
 		return r
 	}, prefix+why.Text+string(why.Code))
-	if key := fmt.Sprint(v.By, timeless); !slices.Contains(v.Told, key) && len(v.Told) < maxTold {
-		v.Told = append(v.Told, key)
-		m.record(cluster.Entry{Began: v.Since, What: "fence", From: v.By, To: id, Result: cluster.Failure, Reason: prefix + why.String()})
+	if key := fmt.Sprint(v.By, timeless); !slices.Contains(v.Reported, key) && len(v.Reported) < maxReportedFailures {
+		v.Reported = append(v.Reported, key)
+		m.addHistory(cluster.Entry{Began: v.Since, What: "fence", From: v.By, To: id, Result: cluster.Failure, Reason: prefix + why.String()})
 	}
 }
 
@@ -242,7 +242,7 @@ func (m *Manager) roundFailed(id cluster.NodeID) {
 	v := &m.node(id).Victim
 	m.note(v.By, "err", "fence %s failed", m.nodeName(id))
 	v.Attempts++
-	m.move(id, fencePending)
+	m.setNodeState(id, fencePending)
 	m.startTimer(max(m.conf.FenceDaemon.OverrideTime, time.Second), fenceTimer, id)
 }
 
@@ -254,7 +254,7 @@ func (m *Manager) methodsChanged(id cluster.NodeID) {
 		m.startTimer(m.outlive(), outliveTimer, id)
 	}
 	if m.node(id).State == fencing {
-		m.move(id, fencePending)
+		m.setNodeState(id, fencePending)
 		m.fence(id)
 	}
 }

@@ -55,9 +55,9 @@ func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	switch n := m.node(to); {
 	case n.down():
 		m.clearOwner(s, to, knownDown)
-	case n.answers() && s.Job == nil && s.State == cluster.Disabled && !s.Frozen:
+	case n.hasReported() && s.Job == nil && s.State == cluster.Disabled && !s.Frozen:
 		m.begin(s, &job{Kind: disable, Origin: to, Why: reason.New(whyDisabledInMigration, m.nodeName(to))})
-	case n.answers() && s.Job != nil && s.Job.Phase == finding:
+	case n.hasReported() && s.Job != nil && s.Job.Phase == finding:
 		m.locate(s, finding, m.answering())
 	}
 }
@@ -95,7 +95,7 @@ func (m *Manager) migrated(s *service, ev Done) {
 		return
 	}
 	m.note(j.Node, "err", "Migration of %s to %s failed: %s", s.name, m.nodeName(j.Target), ev.Error)
-	if ev.Running && m.node(j.Target).answers() {
+	if ev.Running && m.node(j.Target).hasReported() {
 		m.ruleOut(s, j.Target, migrationEnd)
 		if !ev.Unstarted || !m.tryNextTarget(s) {
 			m.finish(s, cluster.RunsOnOriginal)
@@ -191,7 +191,7 @@ func (m *Manager) resolveMigration(s *service) {
 		m.finish(s, cluster.RunsOnOriginal)
 	default: // the VM runs on neither node, so recover it like any failed service
 		m.answer(s, cluster.Failure, 0)
-		m.recordJob(s, j, cluster.Failure, 0)
+		m.addJobHistory(s, j, cluster.Failure, 0)
 		m.begin(s, &job{Kind: recovery, Origin: source, Drain: j.Drain, Why: reason.New(whyLostInMigration)})
 	}
 }
@@ -208,5 +208,5 @@ func (m *Manager) askEndsAgain(op Op) {
 
 // ends returns the source and target of a migration, omitting a node that cannot be queried.
 func (m *Manager) ends(j *job) cluster.NodeIDs {
-	return m.nodesAmong(cluster.NodeIDs{j.Node}.With(j.Target), (*node).answers)
+	return m.nodesAmong(cluster.NodeIDs{j.Node}.With(j.Target), (*node).hasReported)
 }

@@ -15,13 +15,13 @@ import (
 
 // forbidden returns the class of the problems of node `to` that rule out a move of a VM from node `from`.
 func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func(*cluster.Problem) bool {
-	return cluster.Move{Live: live, FromLocal: m.suffers(s, from, isUnshared), Hooks: m.node(to).Health.Hooks}.Forbids
+	return cluster.Move{Live: live, FromLocal: m.hasProblem(s, from, isUnshared), Hooks: m.node(to).Health.Hooks}.Forbids
 }
 
 // mayMove reports whether a VM that runs on `from` may be relocated to another node.
 func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
 	healthy := len(m.node(to).Health.Problems) == 0
-	return !m.awaitsLibvirt(s, to) && (healthy || !m.suffers(s, to, m.forbidden(s, from, to, false)))
+	return !m.awaitsLibvirt(s, to) && (healthy || !m.hasProblem(s, to, m.forbidden(s, from, to, false)))
 }
 
 // mayTry reports whether the manager may move a running service to a node by itself, with a job of the kind
@@ -33,12 +33,12 @@ func (m *Manager) mayTry(s *service, to cluster.NodeID) bool {
 	}
 	forbids := m.forbidden(s, s.Owner, to, false)
 	certain := func(p *cluster.Problem) bool { return forbids(p) && !p.LeftToLibvirt() }
-	return m.libvirtJudges(s, to) && !m.suffers(s, to, certain)
+	return m.libvirtJudges(s, to) && !m.hasProblem(s, to, certain)
 }
 
 // libvirtJudges reports whether a VM would migrate live to a node that predicts libvirt's refusal.
 func (m *Manager) libvirtJudges(s *service, to cluster.NodeID) bool {
-	predicted := m.suffers(s, to, (*cluster.Problem).LeftToLibvirt)
+	predicted := m.hasProblem(s, to, (*cluster.Problem).LeftToLibvirt)
 	return predicted && s.migratory() && !m.awaitsLibvirt(s, to)
 }
 
@@ -46,7 +46,7 @@ func (m *Manager) libvirtJudges(s *service, to cluster.NodeID) bool {
 func (m *Manager) doubtfulTarget(s *service) (cluster.NodeID, bool) {
 	certain := func(p *cluster.Problem) bool { return !p.LeftToLibvirt() }
 	nodes := filter(m.eligible().Without(s.Owner), func(id cluster.NodeID) bool {
-		return m.libvirtJudges(s, id) && !m.suffers(s, id, certain)
+		return m.libvirtJudges(s, id) && !m.hasProblem(s, id, certain)
 	})
 	return m.bestTarget(s, nodes, nodes)
 }
@@ -90,7 +90,7 @@ func (m *Manager) relocationRefusal(s *service, j *job) (cluster.Result, string)
 	// Scripts rely on these results: old data is a temporary failure, and the rest leaves the VM on its owner.
 	result, causes := cluster.TryAgain, []string{}
 	for _, id := range targets[:min(len(targets), maxOthers)] {
-		if !m.suffers(s, id, isOldData) {
+		if !m.hasProblem(s, id, isOldData) {
 			result = cluster.RunsOnOriginal
 		}
 		causes = append(causes, m.whyNotMoved(s, id).String())

@@ -58,7 +58,7 @@ func (m *Manager) reconcileMoves12() {
 	if s, j := m.rebalanceMove(); j != nil {
 		m.begin12(s, func(*service) *job { return j })
 	}
-	m.advanceCondemnations()
+	m.advanceEvictions()
 	due := m.movesDue && m.Quorate
 	if m.movesDue = false; !due || !m.anyNode(func(n *node) bool { return n.Drained }) {
 		return

@@ -8,7 +8,7 @@ import (
 )
 
 // One check answers whether a node may go now. Manager.obstacles reads the state that a drain leaves. A drain
-// warns with the result, and a rolling reboot obeys it. Manager.MayGo applies it to a simulated drain.
+// warns with the result, and a rolling reboot obeys it. Manager.SimulateDrain applies it to a simulated drain.
 
 var (
 	whyCostsQuorum   = reason.Define("costs-quorum", "without {0} the cluster would have no quorum")
@@ -82,7 +82,7 @@ func (m *Manager) clusterObstacles(id cluster.NodeID) (list obstacles) {
 	if m.Update != nil {
 		list = append(list, obstacle{why: reason.New(whyUpdating), passing: true})
 	}
-	if m.paused() {
+	if m.inMaintenance() {
 		list = append(list, obstacle{why: reason.New(whyInMaintenance)})
 	}
 	return list
@@ -91,7 +91,7 @@ func (m *Manager) clusterObstacles(id cluster.NodeID) (list obstacles) {
 // unsettled names the change that a node is going through, or returns "".
 func (n *node) unsettled() string {
 	switch {
-	case n.victim() || n.Condemned != nil:
+	case n.victim() || n.PendingEviction != nil:
 		return "being fenced"
 	case n.Restarting || n.State == lost:
 		return "restarting cmand"
@@ -179,9 +179,9 @@ func isOldReplica(p *cluster.Problem) bool { return p.Need.Kind == cluster.NeedR
 // Otherwise it returns 0.
 func (m *Manager) outdatedPeer(s *service, id cluster.NodeID, others cluster.NodeIDs) cluster.NodeID {
 	knownOld := func(p *cluster.Problem) bool { return isOldReplica(p) && p.Severity != cluster.StartBlocker }
-	outdated := filter(others, func(o cluster.NodeID) bool { return m.suffers(s, o, isOldReplica) })
-	current := func(o cluster.NodeID) bool { return !m.suffers(s, o, preventsStart) }
-	if len(outdated) == 0 || m.suffers(s, id, knownOld) || slices.ContainsFunc(others, current) {
+	outdated := filter(others, func(o cluster.NodeID) bool { return m.hasProblem(s, o, isOldReplica) })
+	current := func(o cluster.NodeID) bool { return !m.hasProblem(s, o, preventsStart) }
+	if len(outdated) == 0 || m.hasProblem(s, id, knownOld) || slices.ContainsFunc(others, current) {
 		return 0
 	}
 	return outdated[0]
@@ -209,7 +209,7 @@ func (m *Manager) overcommitted(id cluster.NodeID, moved []*service) (list obsta
 
 // drainWarnings returns the lines of the check for the reply to a drain, which lists the leftovers itself.
 func (m *Manager) drainWarnings(id cluster.NodeID) (lines []string) {
-	if n := m.node(id); !n.Drained || !n.takesPart() {
+	if n := m.node(id); !n.Drained || !n.isMember() {
 		return nil
 	}
 	list := m.unmanagedGuests(id)
@@ -226,20 +226,20 @@ func (m *Manager) drainWarnings(id cluster.NodeID) (lines []string) {
 	return lines
 }
 
-// MayGo simulates the drain of a node for a reboot, and returns why the node could not go afterwards, or "" if it
-// could. It ignores the obstacles that end by themselves. `refuse` is as in Manager.Try.
-func (m *Manager) MayGo(id cluster.NodeID, o cluster.RebootOptions, refuse func(Action) string) string {
+// SimulateDrain simulates the drain of a node for a reboot, and returns why the node could not go afterwards, or "" if it
+// could. It ignores the obstacles that end by themselves. `predictFailure` is as in Manager.Try.
+func (m *Manager) SimulateDrain(id cluster.NodeID, o cluster.RebootOptions, predictFailure func(Action) string) string {
 	t, err := m.forecast()
 	if err != nil {
 		return err.Error()
 	}
-	t.refuse, t.request.ID = refuse, "none" // no reply ends the simulation
+	t.predictFailure, t.request.ID = predictFailure, "none" // no reply ends the simulation
 	t.underWay()
 	t.run()
 	c := t.m
 	own := filter(c.order, func(s *service) bool { return s.Owner == id })
-	c.actions, c.finds, c.agenda = nil, nil, nil
-	c.Rolling = &rollingReboot{Turns: []turn{{Node: id, Options: o, Step: cluster.RebootDraining, Boot: c.node(id).Host}}}
+	c.actions, c.finds, c.activeSet = nil, nil, nil
+	c.Rolling = &rollingReboot{Turns: []turn{{Node: id, Options: o, Step: cluster.RebootDraining, BootID: c.node(id).BootID}}}
 	c.forecasting = true
 	c.finishStep()
 	t.take(c.actions)

@@ -13,7 +13,7 @@ func (m *Manager) done(ev Done) {
 	if ev.Op == (Op{}) || m.updateDone(ev) { // a Stop from Manager.Resume has a zero Op and no job
 		return
 	}
-	for _, s := range m.awake() {
+	for _, s := range m.activeServices() {
 		if s.Job != nil && s.Job.Op == ev.Op {
 			m.jobDone(s, ev)
 			return
@@ -103,7 +103,7 @@ func (m *Manager) stopFailed(s *service, why string) {
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
 	switch {
-	case j.Kind == disable && j.Relocating: // the service was already failed
+	case j.Kind == disable && j.TryOtherNodes: // the service was already failed
 		m.transition(s, cluster.Disabled)
 		result = cluster.Warning
 		// The administrator is responsible for any resources that are still active.
@@ -144,7 +144,7 @@ func (m *Manager) afterStop(s *service) {
 	}
 	requestedStop := j.Kind == stop && j.Request != nil
 	if everywhere := j.Kind == disable || j.Kind == remove || requestedStop; everywhere && s.PendingMigration == nil {
-		if others := m.nodesAmong(s.MayRun, (*node).answers); len(others) > 0 { // the service may run there too
+		if others := m.nodesAmong(s.MayRun, (*node).hasReported); len(others) > 0 { // the service may run there too
 			m.stopOn(s, others[0], cluster.Stopping)
 			return
 		}
@@ -184,7 +184,7 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	m.transition(s, cluster.Started)
 	s.Owner, s.DefinedOn = id, id
 	s.runsOnlyOn(id)
-	s.AwaitsRoom = nil
+	s.AwaitsCapacity = nil
 	// With Changed at 0, the service would count as never started. Without autostart, it would then not be
 	// recovered.
 	if s.Changed == 0 {

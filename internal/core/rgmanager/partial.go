@@ -13,7 +13,7 @@ func (m *Manager) partial(ev Partial) {
 	if ev.Partial {
 		s.Failure = nil // an earlier failure is not the cause
 		m.failed(s, ev.Node, ev.Failure)
-		m.record(cluster.Entry{Service: s.name, What: "degraded", From: ev.Node, To: ev.Node, Result: cluster.Failure, Reason: m.degradedCause(s)})
+		m.addHistory(cluster.Entry{Service: s.name, What: "degraded", From: ev.Node, To: ev.Node, Result: cluster.Failure, Reason: m.degradedCause(s)})
 	}
 	if s.Partial = ev.Partial; s.Partial {
 		m.note(ev.Node, "notice", "Note: Some non-critical resources were stopped during recovery.")
@@ -29,7 +29,7 @@ func (m *Manager) planConvalesce(s *service) (*job, cluster.Result) {
 		return nil, cluster.FrozenService
 	case s.State == cluster.Started && !s.Partial:
 		return nil, cluster.AlreadyRunning
-	case s.State == cluster.Started && !m.node(s.Owner).answers():
+	case s.State == cluster.Started && !m.node(s.Owner).hasReported():
 		return nil, cluster.TryAgain // the owner would not receive the action
 	case s.State == cluster.Started:
 		return &job{Kind: convalesce, Origin: s.Owner}, 0

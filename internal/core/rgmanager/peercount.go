@@ -13,7 +13,7 @@ func (m *Manager) peers(s *service, id cluster.NodeID) int {
 		return 0
 	}
 	// Outside placeEach, the counts must be updated from the awake list, which can be longer than the group.
-	useCounts := m.placing != nil || m.agenda != nil && len(m.agenda.awake) < len(g.members)
+	useCounts := m.placing != nil || m.activeSet != nil && len(m.activeSet.active) < len(g.members)
 	if !useCounts || m.uncached {
 		return s.countPeers(id)
 	}
@@ -28,7 +28,7 @@ func (m *Manager) peers(s *service, id cluster.NodeID) int {
 			m.placing.recountPeer()
 		}
 	default:
-		for _, o := range m.agenda.awake {
+		for _, o := range m.activeSet.active {
 			if o.group == g {
 				o.recountPeer()
 			}
@@ -76,10 +76,10 @@ func (m *Manager) placeEach(list []*service, place func(*service)) {
 	if len(list) == 0 {
 		return
 	}
-	if m.agenda == nil {
+	if m.activeSet == nil {
 		m.forgetPeers()
 	} else {
-		for _, s := range m.agenda.awake {
+		for _, s := range m.activeSet.active {
 			s.recountPeer()
 		}
 	}

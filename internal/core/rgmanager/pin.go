@@ -81,7 +81,7 @@ func (m *Manager) pinned(s *service, c cause) pin {
 func (m *Manager) hasPin(s *service, p pin) bool {
 	switch p {
 	case pinMaintenance:
-		return m.paused()
+		return m.inMaintenance()
 	case pinBusy:
 		return s.Job != nil
 	case pinNotStarted:
@@ -117,9 +117,9 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 		dependency := m.Services[s.conf.Depend]
 		return dependency != nil && dependency.Job != nil && dependency.Job.Kind == relocate
 	case pinOwnerAbsent:
-		return !m.node(s.Owner).takesPart()
+		return !m.node(s.Owner).isMember()
 	case pinOwnerUnreported:
-		return !m.answersFor(s, s.Owner)
+		return !m.hasReportedService(s, s.Owner)
 	case pinOwnerLacksLibvirt:
 		return m.awaitsLibvirt(s, s.Owner)
 	}

@@ -16,7 +16,7 @@ func (m *Manager) blockers(s *service, id cluster.NodeID) cluster.NodeIDs {
 		ids = ids.With(n)
 	}
 	for _, n := range s.MayRun {
-		if n != id && !m.answersFor(s, n) {
+		if n != id && !m.hasReportedService(s, n) {
 			ids = ids.With(n)
 		}
 	}
@@ -91,7 +91,7 @@ func (s *service) headedFor(id cluster.NodeID) bool {
 	}
 	switch j.Phase {
 	case finding:
-		return j.Node == id && j.Kind != look
+		return j.Node == id && j.Kind != locateOnly
 	case migrating, settling:
 		return j.Target == id
 	}
@@ -110,12 +110,12 @@ func (m *Manager) noneFree(ids, willing cluster.NodeIDs) bool {
 func (m *Manager) serviceCount(id cluster.NodeID) int {
 	if m.placed == nil {
 		m.placed = map[cluster.NodeID]int{}
-		if m.agenda != nil {
-			maps.Copy(m.placed, m.agenda.resting)
+		if m.activeSet != nil {
+			maps.Copy(m.placed, m.activeSet.idle)
 		}
 		// Count low node IDs in an array, because this code runs for most events and a map is much slower.
 		var low [64]int
-		for _, s := range m.awake() {
+		for _, s := range m.activeServices() {
 			if at := s.location(); int(at) < len(low) {
 				low[at]++
 			} else {
@@ -135,7 +135,7 @@ func (m *Manager) serviceCount(id cluster.NodeID) int {
 // there is no such node or it is not known yet.
 func (s *service) location() cluster.NodeID {
 	j := s.Job
-	if j == nil || j.Kind == look {
+	if j == nil || j.Kind == locateOnly {
 		return s.Owner
 	}
 	phase := j.Phase

@@ -90,44 +90,44 @@ func TestPlacement(t *testing.T) {
 // print is the answer.
 func (c *placementCase) script(t *testing.T) string {
 	var b strings.Builder
-	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	say("cluster\n%s\n----\n", strings.TrimSpace(c.ClusterConf))
+	report := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	report("cluster\n%s\n----\n", strings.TrimSpace(c.ClusterConf))
 	for _, n := range c.Nodes {
 		if n.Online {
-			say("node %s online", n.Name)
+			report("node %s online", n.Name)
 		} else {
-			say("node %s offline", n.Name)
+			report("node %s offline", n.Name)
 		}
 	}
 	for _, s := range c.Services {
-		say("service %s %s%s%s%s changed %d", s.Name, s.State, option("on", s.Owner), option("last", s.LastOwner),
+		report("service %s %s%s%s%s changed %d", s.Name, s.State, option("on", s.Owner), option("last", s.LastOwner),
 			option("frozen", strings.Join(s.Flags, "")), s.LastTransition)
 	}
 	for _, a := range c.AgentFailures {
-		say("fails %s %s %s", a.Operation, a.Service, a.Node)
+		report("fails %s %s %s", a.Operation, a.Service, a.Node)
 	}
 	q := c.Question
 	request := func(format string, args ...any) {
-		say("> "+format, args...)
-		say("> states")
+		report("> "+format, args...)
+		report("> states")
 	}
 	switch q.Ask {
 	case "eligibility":
-		say("> eligibility %s", q.Service)
+		report("> eligibility %s", q.Service)
 	case "best_target":
-		say("> target %s%s", q.Service, option("without", q.Excluding))
+		report("> target %s%s", q.Service, option("without", q.Excluding))
 	case "start_candidates":
-		say("> candidates %s", q.Service)
+		report("> candidates %s", q.Service)
 	case "node_ready":
-		say("> wants %s\nready %s\n> states", q.Node, q.Node)
+		report("> wants %s\nready %s\n> states", q.Node, q.Node)
 	case "node_down":
-		say("hold find\ndown %s\nfenced %s", q.Node, q.Node)
+		report("hold find\ndown %s\nfenced %s", q.Node, q.Node)
 		for _, s := range c.Services {
-			say("> candidates %s", s.Name)
+			report("> candidates %s", s.Name)
 		}
-		say("release\n> states")
+		report("release\n> states")
 	case "node_up":
-		say("> up %s\n> states", q.Node)
+		report("> up %s\n> states", q.Node)
 	case "enable":
 		request("enable %s at %s", q.Service, q.OnNode)
 	case "enable_by_failover_domain":
@@ -137,15 +137,15 @@ func (c *placementCase) script(t *testing.T) string {
 	case "migrate":
 		request("migrate %s to %s handled by %s", q.Service, q.To, q.HandledBy)
 	case "service_failed":
-		say("crash %s\n> states", q.Service)
+		report("crash %s\n> states", q.Service)
 	case "service_fails_again_and_again":
 		var a placementAnswer
 		c.decode(t, &a)
 		for i := range a.Steps { // it was asked no more once the service had gone elsewhere
 			if i > 0 {
-				say("pass %d", q.SecondsBetween)
+				report("pass %d", q.SecondsBetween)
 			}
-			say("crash %s\n> states", q.Service)
+			report("crash %s\n> states", q.Service)
 		}
 	}
 	return b.String()
@@ -153,14 +153,14 @@ func (c *placementCase) script(t *testing.T) string {
 
 // option is an option of a command: its word and value, its word alone, or
 // nothing when there is no value.
-func option(word, value string) string {
+func option(text, value string) string {
 	switch value {
 	case "":
 		return ""
-	case word:
-		return " " + word
+	case text:
+		return " " + text
 	}
-	return " " + word + " " + value
+	return " " + text + " " + value
 }
 
 // play returns what the lines print that begin with `>`, without the operations

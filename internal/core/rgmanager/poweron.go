@@ -29,7 +29,7 @@ func (a PowerOn) Node() cluster.NodeID { return a.On }
 
 func (a PowerOn) String() string { return fmt.Sprintf("power on %d by %d", a.Victim, a.On) }
 
-func (a PowerOn) stamped(i uint64) Action { a.Op.Incarnation = i; return a }
+func (a PowerOn) withIncarnation(i uint64) Action { a.Op.Incarnation = i; return a }
 
 // PoweredOn reports the result of a PowerOn.
 type PoweredOn struct {
@@ -45,8 +45,8 @@ func (e PoweredOn) op() Op { return e.Op }
 
 func (e PoweredOn) bare() Event { e.Op.Incarnation = 0; return e }
 
-// reboot records a run of a fence method that may have left its victim powered off.
-type reboot struct {
+// pendingPowerOn records a run of a fence method that may have left its victim powered off.
+type pendingPowerOn struct {
 	Victim cluster.NodeID
 	Method int
 	By     cluster.NodeID // the member that must power the victim on
@@ -54,7 +54,7 @@ type reboot struct {
 	On     Op             // the PowerOn operation; zero until it is ordered
 }
 
-func (r *reboot) powerOn() PowerOn {
+func (r *pendingPowerOn) powerOn() PowerOn {
 	return PowerOn{Op: r.On, On: r.By, Victim: r.Victim, Method: r.Method}
 }
 
@@ -63,8 +63,8 @@ func (m *Manager) beginReboot(id cluster.NodeID) {
 	v := &m.node(id).Victim
 	switchesPower := v.Method < len(m.methods(id)) && !v.Fabric && !v.Watchdog
 	if switchesPower {
-		m.dropReboots(func(r *reboot) bool { return r.Victim == id && r.Method == v.Method })
-		m.Reboots = append(m.Reboots, &reboot{Victim: id, Method: v.Method, By: v.By, Off: v.Op})
+		m.dropPowerOns(func(r *pendingPowerOn) bool { return r.Victim == id && r.Method == v.Method })
+		m.PendingPowerOns = append(m.PendingPowerOns, &pendingPowerOn{Victim: id, Method: v.Method, By: v.By, Off: v.Op})
 	}
 }
 
@@ -73,15 +73,15 @@ func (m *Manager) beginReboot(id cluster.NodeID) {
 // host must be powered on again.
 func (m *Manager) poweredOff(ev Fenced) {
 	if !ev.LeftOff {
-		m.dropReboots(func(r *reboot) bool { return r.Off == ev.Op })
+		m.dropPowerOns(func(r *pendingPowerOn) bool { return r.Off == ev.Op })
 	}
 }
 
-// completeReboots orders each power-on whose power-off has finished or was interrupted. It needs no quorum:
+// issuePowerOns orders each power-on whose power-off has finished or was interrupted. It needs no quorum:
 // a host that boots runs no services, and its vote may be needed to regain quorum.
-func (m *Manager) completeReboots() {
-	m.dropReboots(func(r *reboot) bool { return m.conf.NodeByID(r.Victim) == nil })
-	for _, r := range m.Reboots {
+func (m *Manager) issuePowerOns() {
+	m.dropPowerOns(func(r *pendingPowerOn) bool { return m.conf.NodeByID(r.Victim) == nil })
+	for _, r := range m.PendingPowerOns {
 		if r.On == (Op{}) && m.node(r.Victim).Victim.Op != r.Off {
 			r.On = m.nextOp()
 			m.do(r.powerOn())
@@ -92,27 +92,27 @@ func (m *Manager) completeReboots() {
 // poweredOn handles the result of a PowerOn. A failure is not retried, because an administrator may be
 // working on the host by then.
 func (m *Manager) poweredOn(ev PoweredOn) {
-	i := slices.IndexFunc(m.Reboots, func(r *reboot) bool { return r.On == ev.Op })
+	i := slices.IndexFunc(m.PendingPowerOns, func(r *pendingPowerOn) bool { return r.On == ev.Op })
 	if i < 0 {
 		return
 	}
-	r := m.Reboots[i]
-	m.Reboots = slices.Delete(m.Reboots, i, i+1)
+	r := m.PendingPowerOns[i]
+	m.PendingPowerOns = slices.Delete(m.PendingPowerOns, i, i+1)
 	if ev.Error != "" {
 		m.note(0, "err", "%s may still be off after fencing; switch it on manually: %s", m.nodeName(r.Victim), ev.Error)
-		m.record(cluster.Entry{What: "power-on", From: r.By, To: r.Victim, Result: cluster.Failure, Reason: reason.Shorten(ev.Error)})
+		m.addHistory(cluster.Entry{What: "power-on", From: r.By, To: r.Victim, Result: cluster.Failure, Reason: reason.Shorten(ev.Error)})
 	}
 }
 
 // leavePowerAlone cancels the pending power-on of a node that has rejoined, or for which an administrator has
 // run fence_node or fence_ack_manual.
 func (m *Manager) leavePowerAlone(id cluster.NodeID) {
-	m.dropReboots(func(r *reboot) bool { return r.Victim == id })
+	m.dropPowerOns(func(r *pendingPowerOn) bool { return r.Victim == id })
 }
 
-// dropReboots forgets the matching reboots and stops their agents.
-func (m *Manager) dropReboots(match func(*reboot) bool) {
-	m.Reboots = slices.DeleteFunc(m.Reboots, func(r *reboot) bool {
+// dropPowerOns forgets the matching reboots and stops their agents.
+func (m *Manager) dropPowerOns(match func(*pendingPowerOn) bool) {
+	m.PendingPowerOns = slices.DeleteFunc(m.PendingPowerOns, func(r *pendingPowerOn) bool {
 		if match(r) && r.On != (Op{}) {
 			m.do(StopFencing{Op: r.On, On: r.By, Victim: r.Victim})
 		}

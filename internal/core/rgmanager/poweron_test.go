@@ -67,8 +67,8 @@ func (r *rebooting) step(ev Event) {
 	}
 }
 
-func (r *rebooting) happen(word string) {
-	switch word {
+func (r *rebooting) happen(text string) {
+	switch text {
 	case "off":
 		r.step(Fenced{Op: r.fence.Op, Victim: 3, LeftOff: true})
 	case "wrong-plug":
@@ -86,7 +86,7 @@ func (r *rebooting) happen(word string) {
 	case "ack":
 		r.step(Acknowledged{From: 2, Node: 3, Incarnation: r.Incarnation(3)})
 	case "fence_node":
-		r.step(Fenced{Victim: 3, ByHand: &ByHand{From: 2, Incarnation: r.Incarnation(3)}})
+		r.step(Fenced{Victim: 3, FenceNode: &ManualFence{From: 2, Incarnation: r.Incarnation(3)}})
 	}
 }
 
@@ -104,8 +104,8 @@ func TestPowerOn(t *testing.T) {
 		"ack off fencer-dies":      "",
 	} {
 		r := newRebooting(t)
-		for word := range strings.FieldsSeq(events) {
-			r.happen(word)
+		for text := range strings.FieldsSeq(events) {
+			r.happen(text)
 		}
 		if r.log != want {
 			t.Errorf("%s: %q; want %q", events, r.log, want)
@@ -116,7 +116,7 @@ func TestPowerOn(t *testing.T) {
 func TestRecoveryPrecedesPowerOn(t *testing.T) {
 	r := newRebooting(t)
 	r.happen("off")
-	if state, err := r.Lifecycle(3); state != down || err != nil {
+	if state, err := r.CheckInvariants(3); state != down || err != nil {
 		t.Errorf("after the power-off the victim is %s, %v; want down", state, err)
 	}
 }

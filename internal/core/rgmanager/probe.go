@@ -11,7 +11,7 @@ import (
 func (m *Manager) probe(id cluster.NodeID) {
 	n := m.node(id)
 	if n.State == dormant {
-		m.move(id, joining)
+		m.setNodeState(id, joining)
 	}
 	n.Probe = m.nextOp()
 	m.do(Probe{Op: n.Probe, On: id, VMsOptional: m.vmsOptional(n)})
@@ -21,7 +21,7 @@ func (m *Manager) probe(id cluster.NodeID) {
 // respond.
 func (m *Manager) vmsOptional(n *node) bool {
 	plainService := slices.ContainsFunc(m.order, func(s *service) bool { return !s.hasGuest() })
-	return plainService && (!n.answers() || n.VMsUnknown)
+	return plainService && (!n.hasReported() || n.VMsUnknown)
 }
 
 // awaitsLibvirt reports whether s is or contains a VM, and the node has not reported its VMs yet because its
@@ -31,25 +31,25 @@ func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
 	return n != nil && n.VMsUnknown && s.hasGuest()
 }
 
-// answersFor reports whether a node has reported the state of a service, and so can be queried about it
+// hasReportedService reports whether a node has reported the state of a service, and so can be queried about it
 // again.
-func (m *Manager) answersFor(s *service, id cluster.NodeID) bool {
-	return m.node(id).answers() && !m.awaitsLibvirt(s, id)
+func (m *Manager) hasReportedService(s *service, id cluster.NodeID) bool {
+	return m.node(id).hasReported() && !m.awaitsLibvirt(s, id)
 }
 
 // probed handles a node's report of the services that it runs. The report is ignored for a service whose
 // latest operation began after the probe was sent.
 func (m *Manager) probed(ev Probed) {
 	n := m.node(ev.Node)
-	if !n.takesPart() || ev.Op != n.Probe || !m.Quorate {
+	if !n.isMember() || ev.Op != n.Probe || !m.Quorate {
 		return
 	}
-	cameUp, libvirtCameUp := !n.answers(), n.VMsUnknown && !ev.VMsUnknown
-	if m.recordStorage(ev.Node, ev.Storage) && !cameUp {
+	cameUp, libvirtCameUp := !n.hasReported(), n.VMsUnknown && !ev.VMsUnknown
+	if m.setStorageReport(ev.Node, ev.Storage) && !cameUp {
 		m.later(func() { m.storageStateChanged(ev.Node) })
 	}
 	if n.State == joining {
-		m.move(ev.Node, ready)
+		m.setNodeState(ev.Node, ready)
 	} else {
 		n.Probed = n.leaves()
 	}
@@ -102,9 +102,9 @@ func (m *Manager) nodeAvailable(id cluster.NodeID) {
 	m.failback(id)
 }
 
-// runsByHand logs that a disabled or failed service is running, presumably started manually. For a disabled
+// reportManualStart logs that a disabled or failed service is running, presumably started manually. For a disabled
 // service it also records the node on which it runs, in service.UnmanagedOn.
-func (m *Manager) runsByHand(s *service, id cluster.NodeID) {
+func (m *Manager) reportManualStart(s *service, id cluster.NodeID) {
 	if s.State == cluster.Disabled {
 		m.setUnmanagedOn(s, id)
 	}
@@ -116,7 +116,7 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 	switch {
 	case s.Job != nil && s.Job.Node == id && s.Job.Phase != queued:
 		m.resumeJob(s, runs)
-	case runs && s.State == cluster.Disabled && m.paused() && s.MayRun.Has(id):
+	case runs && s.State == cluster.Disabled && m.inMaintenance() && s.MayRun.Has(id):
 		// The decision is deferred until maintenance mode ends.
 	case runs && s.State == cluster.Disabled && s.Job == nil:
 		if s.MayRun.Has(id) && !s.Frozen && s.UnmanagedOn != id {
@@ -125,13 +125,13 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 			return
 		}
 		s.suspect(id)
-		m.runsByHand(s, id)
+		m.reportManualStart(s, id)
 	case runs:
 		s.suspect(id)
 		adoptable := s.Job == nil && s.State != cluster.Failed && s.Want != wantDisabled
 		if adoptable && s.Owner != id && len(s.MayRun) == 1 {
 			m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
-			m.record(cluster.Entry{Service: s.name, What: "adopt", From: s.Owner, To: id, Reason: "the service was already running"})
+			m.addHistory(cluster.Entry{Service: s.name, What: "adopt", From: s.Owner, To: id, Reason: "the service was already running"})
 			m.adopt(s, id)
 		}
 	case s.Owner == id && s.State == cluster.Started && s.Job == nil && !s.Frozen:

@@ -32,7 +32,7 @@ func (m *Manager) keepingCPU(s *service, candidates cluster.NodeIDs, rival clust
 // staysOnCPU reports whether a VM forgoes a failback in order to keep its CPU, and logs that. A VM may return to the
 // node that it had to leave, and may leave a node that has a fault.
 func (m *Manager) staysOnCPU(s *service, to cluster.NodeID) bool {
-	stays := m.changesCPU(s, to) && s.Home != to && !m.suffers(s, s.Owner, harmsRunningVM)
+	stays := m.changesCPU(s, to) && s.Home != to && !m.hasProblem(s, s.Owner, harmsRunningVM)
 	if stays {
 		m.note(s.Owner, "notice", "%s does not fail back to %s, because it uses host-passthrough and that node has a different CPU", s.name, m.nodeName(to))
 	}

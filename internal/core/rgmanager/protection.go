@@ -61,7 +61,7 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem st
 		}
 	}
 	own := filter(examined, func(s *service) bool { return s.Owner == id })
-	if m.paused() {
+	if m.inMaintenance() {
 		add(cluster.RiskSuspended, "maintenance mode suspends recovery", own...)
 		return risks, nil
 	}
@@ -99,7 +99,7 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem st
 // assumeFenced simulates a step in which a node is lost and successfully fenced.
 func (m *Manager) assumeFenced(id cluster.NodeID) {
 	m.node(id).Online = false
-	m.move(id, unknown)
+	m.setNodeState(id, unknown)
 	m.abandonNode(id)
 	m.confirmDown(id)
 	m.finishStep()
@@ -107,7 +107,7 @@ func (m *Manager) assumeFenced(id cluster.NodeID) {
 
 // retryUnplaced expires the back-off of the VMs for which no node was found. A later step of the recovery,
 // such as the stop of an exclusive dependent service, may have freed a node.
-func (t *trial) retryUnplaced() {
+func (t *dryRun) retryUnplaced() {
 	for _, s := range t.m.ranked {
 		if b := s.Backoff; b.Timer != (Op{}) && !b.Reported && t.m.awaitsRetry(s) {
 			t.step(Elapsed{Wait: b.Timer, At: t.m.Now})
@@ -123,7 +123,7 @@ func (m *Manager) quorumRisk(id cluster.NodeID, deviceProblem string) string {
 	if len(rest) == 0 {
 		return "no other node is online"
 	}
-	switch t := m.conf.Tally(rest, ring, m.ExpectedByHand); {
+	switch t := m.conf.Tally(rest, ring, m.ExpectedOverride); {
 	case !t.Enough():
 		return fmt.Sprintf("quorum needs %d votes and %d would remain", t.Needed, t.Votes())
 	case !t.EnoughWithoutDevice() && deviceProblem != "":
@@ -164,7 +164,7 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 		return cluster.RiskSuspended, m.downCause(s)
 	}
 	kind, causes := cluster.RiskPlacement, []string{}
-	if why := m.whyFull(s, s.AwaitsRoom); !why.IsZero() {
+	if why := m.whyFull(s, s.AwaitsCapacity); !why.IsZero() {
 		if causes = append(causes, why.String()); why.Code == whyShortfall {
 			kind = cluster.RiskMemory
 		}
@@ -182,12 +182,12 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 
 // forecast returns a simulation on a copy of the manager. Unlike a dry run, it simulates no user request. A
 // rebalance or rolling reboot in progress does not continue in the copy.
-func (m *Manager) forecast() (*trial, error) {
+func (m *Manager) forecast() (*dryRun, error) {
 	copied, err := m.clone()
 	if err == nil {
 		copied.Rebalance, copied.Rolling = nil, nil
 	}
-	return &trial{m: copied}, err
+	return &dryRun{m: copied}, err
 }
 
 // clone is a faster equivalent of Snapshot followed by Restore. Idle services without a restart history are

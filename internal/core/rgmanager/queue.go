@@ -18,7 +18,7 @@ type slotWait struct {
 // slot on all of the nodes.
 func (m *Manager) awaitSlot(s *service, k slot, ids ...cluster.NodeID) {
 	s.SlotWait = &slotWait{Slot: k, On: ids}
-	m.wake(s)
+	m.markActive(s)
 	if s.mayBeQueued && slices.Contains(m.Queued, s.name) {
 		return
 	}
@@ -44,30 +44,30 @@ func (m *Manager) unqueue(name string) {
 type line struct{ waiters []waiter }
 
 type waiter struct {
-	place int // position in the whole queue, across all lines
-	name  string
+	position int // position in the whole queue, across all lines
+	name     string
 }
 
 // lines splits Manager.Queued into sub-queues, one for each condition that entries wait for. Entries that
 // have stopped waiting form a sub-queue of their own.
 func (m *Manager) lines() []*line {
-	if m.agenda != nil && m.agenda.lines != nil {
-		return m.agenda.lines
+	if m.activeSet != nil && m.activeSet.lines != nil {
+		return m.activeSet.lines
 	}
 	var lines []*line
 	var key []byte
 	byCondition := map[string]*line{}
-	for place, name := range m.Queued {
+	for position, name := range m.Queued {
 		key = m.Services[name].appendCondition(key[:0])
 		l := byCondition[string(key)]
 		if l == nil {
 			l = &line{}
 			byCondition[string(key)], lines = l, append(lines, l)
 		}
-		l.waiters = append(l.waiters, waiter{place, name})
+		l.waiters = append(l.waiters, waiter{position, name})
 	}
-	if m.agenda != nil {
-		m.agenda.lines = lines
+	if m.activeSet != nil {
+		m.activeSet.lines = lines
 	}
 	return lines
 }
@@ -98,11 +98,11 @@ func (m *Manager) dispatchQueue() {
 		if !ok {
 			return
 		}
-		from = w.place + 1
+		from = w.position + 1
 		m.unqueue(w.name)
 		if s := m.Services[w.name]; s != nil && s.SlotWait != nil {
 			s.SlotWait, s.mayBeQueued = nil, false
-			m.wake(s)
+			m.markActive(s)
 			m.resume(s)
 		}
 	}
@@ -114,8 +114,8 @@ func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (
 	var first *line
 	var firstAt int
 	for _, l := range lines {
-		at, _ := slices.BinarySearchFunc(l.waiters, from, func(w waiter, place int) int { return w.place - place })
-		if at == len(l.waiters) || first != nil && l.waiters[at].place > first.waiters[firstAt].place {
+		at, _ := slices.BinarySearchFunc(l.waiters, from, func(w waiter, position int) int { return w.position - position })
+		if at == len(l.waiters) || first != nil && l.waiters[at].position > first.waiters[firstAt].position {
 			continue
 		}
 		if s := m.Services[l.waiters[at].name]; s == nil || s.SlotWait == nil || m.mayResume(s, willing) {

@@ -29,11 +29,11 @@ func (m *Manager) defect(s *service, from, to cluster.NodeID) (cluster.RiskKind,
 		return "on " + m.nodeName(id) + ", " + m.problems(s, id, class)
 	}
 	switch {
-	case m.suffers(s, from, isUnshared):
+	case m.hasProblem(s, from, isUnshared):
 		return cluster.RiskUnshared, on(from, isUnshared)
-	case m.suffers(s, to, isUnshared):
+	case m.hasProblem(s, to, isUnshared):
 		return cluster.RiskUnshared, on(to, isUnshared)
-	case m.suffers(s, to, isLostUplink):
+	case m.hasProblem(s, to, isLostUplink):
 		return cluster.RiskNetwork, on(to, isLostUplink)
 	}
 	return "", ""
@@ -130,7 +130,7 @@ func (m *Manager) absence(id cluster.NodeID) string {
 	switch n := m.node(id); {
 	case !n.Online:
 		return "the node is offline"
-	case !n.takesPart():
+	case !n.isMember():
 		return "cmand is not running"
 	case n.Drained:
 		return "the node is drained"

@@ -30,7 +30,7 @@ var (
 	whyFuller          = reason.Define("fuller", "its memory would be fuller")
 	whyShortfall       = reason.Define("shortfall", "it needs {0} and {1} has {2} free")
 	whyGroupEverywhere = reason.Define("group-everywhere", "every eligible node has another member of strict anti-affinity group {0}")
-	whyAwaitsRoom      = reason.Define("awaits-room", "{0}; it will start when there is room")
+	whyAwaitsCapacity  = reason.Define("awaits-room", "{0}; it will start when there is room")
 	whyUneven          = reason.Define("uneven", "the memory of {0} is fuller than that of {1}")
 	whySeparate        = reason.Define("separate", "it shared a node with another member of anti-affinity group {0}")
 

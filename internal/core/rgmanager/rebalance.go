@@ -67,7 +67,7 @@ func (a improvement) compare(b improvement) int {
 
 func (m *Manager) beginRebalance(r Request) {
 	if m.Rebalance != nil {
-		m.refuse(&r, cluster.TryAgain, 0, "a rebalance is already in progress")
+		m.replyNow(&r, cluster.TryAgain, 0, "a rebalance is already in progress")
 		return
 	}
 	m.Rebalance = &rebalance{Request: r, Began: m.Now, Failed: map[string]cluster.NodeID{}}
@@ -93,7 +93,7 @@ func (m *Manager) rebalanceMove() (*service, *job) {
 	switch {
 	case !m.Quorate:
 		m.endRebalance(cluster.NoQuorum, "")
-	case m.paused():
+	case m.inMaintenance():
 		m.endRebalance(cluster.TryAgain, m.maintenancePhase().Notice())
 	case m.Locked:
 		m.endRebalance(cluster.TryAgain, reason.New(whyLocked).String())
@@ -142,7 +142,7 @@ func (m *Manager) endRebalance(result cluster.Result, interruption string, skipp
 		lines = append(lines, v.Describe(m.nodeName(v.Node)))
 	}
 	m.do(Reply{On: r.Request.From, ID: r.Request.ID, Result: result, Problem: strings.Join(lines, "\n")})
-	m.record(cluster.Entry{Began: r.Began, What: string(cluster.Rebalance), By: r.Request.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
+	m.addHistory(cluster.Entry{Began: r.Began, What: string(cluster.Rebalance), By: r.Request.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
 }
 
 // bestImprovement returns the most useful migration; its service is nil if there is none.

@@ -40,7 +40,7 @@ func (m *Manager) reconcileMoves() {
 		m.reconcileMoves12()
 		return
 	}
-	m.advanceCondemnations()
+	m.advanceEvictions()
 	m.placeEach(m.takePrompted(), func(s *service) {
 		p := s.prompts
 		s.prompts = prompts{}

@@ -24,12 +24,12 @@ func (m *Manager) reconfigure(text string) {
 	for _, n := range m.conf.Nodes {
 		if !m.lists(n.ID) {
 			// A new node has never run a managed service, so it counts as down.
-			m.Nodes[n.ID] = &node{State: down, storage: m.RemovedCutOff[n.ID]}
-			delete(m.RemovedCutOff, n.ID)
+			m.Nodes[n.ID] = &node{State: down, storage: m.RemovedFabricFenced[n.ID]}
+			delete(m.RemovedFabricFenced, n.ID)
 		}
 	}
 	for _, n := range old.Nodes {
-		if m.conf.NodeByID(n.ID) == nil && !m.node(n.ID).takesPart() {
+		if m.conf.NodeByID(n.ID) == nil && !m.node(n.ID).isMember() {
 			m.dropNode(n.ID)
 		}
 	}
@@ -58,7 +58,7 @@ func (m *Manager) reconfigure(text string) {
 	}
 	for _, s := range m.order {
 		id := s.FrozenUntil
-		if n := m.node(id); id != 0 && (m.conf.NodeByID(id) == nil || n.State == ready && !m.keptOut(id)) {
+		if n := m.node(id); id != 0 && (m.conf.NodeByID(id) == nil || n.State == ready && !m.excluded(id)) {
 			m.thaw(s, id) // the freeze awaited a node that was removed or no longer needs unfencing
 		}
 	}
@@ -83,17 +83,17 @@ func (m *Manager) reconfigure(text string) {
 
 // dropNode forgets a node that was removed from cluster.conf.
 func (m *Manager) dropNode(id cluster.NodeID) {
-	m.forgetByHand(id)
+	m.forgetManualFence(id)
 	// The cluster cannot query or fence a removed node, so any unmanaged services (orphans) that it may still
 	// run are left to the administrator.
 	for name := range m.Orphans {
 		m.ruleOutOrphan(name, id, knownDown)
 	}
-	if gone := m.node(id); gone.cutOff() || gone.maybeCutOff() {
-		if m.RemovedCutOff == nil {
-			m.RemovedCutOff = map[cluster.NodeID]storage{}
+	if gone := m.node(id); gone.fabricFenced() || gone.maybeFabricFenced() {
+		if m.RemovedFabricFenced == nil {
+			m.RemovedFabricFenced = map[cluster.NodeID]storage{}
 		}
-		m.RemovedCutOff[id] = gone.storage
+		m.RemovedFabricFenced[id] = gone.storage
 	}
 	delete(m.Nodes, id)
 	m.ids = nil
@@ -113,7 +113,7 @@ func (m *Manager) lose(s *service) {
 	if u := m.Update; u != nil && u.Release != nil && u.Release.Service == s.name {
 		why = "the VM was released"
 	}
-	m.record(cluster.Entry{Service: s.name, What: "remove", From: s.Owner, To: s.Owner, Reason: why})
+	m.addHistory(cluster.Entry{Service: s.name, What: "remove", From: s.Owner, To: s.Owner, Reason: why})
 	m.drop(s)
 	m.makeOrphan(s, orphan{Frozen: true, Resources: s.conf.Resources})
 }
@@ -141,7 +141,7 @@ func (m *Manager) list(services []conf.Service) {
 // stopRemoved stops the services that were removed from cluster.conf, and forgets those that are known to
 // run nowhere. A failed service stays visible until an administrator has disabled it.
 func (m *Manager) stopRemoved() {
-	if m.paused() || len(m.Removed) == 0 || !m.Quorate {
+	if m.inMaintenance() || len(m.Removed) == 0 || !m.Quorate {
 		return
 	}
 	for _, s := range m.removedServices() {

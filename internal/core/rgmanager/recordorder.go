@@ -126,7 +126,7 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 	}
 	text := fmt.Sprintf("the VM record on %s has changes that the cluster's record lacks, and is kept there as a copy; compare them with 'cmand record list %s'", losers, name)
 	m.note(0, "warning", "%s: %s", name, text)
-	m.record(cluster.Entry{Service: name, What: "record", Result: cluster.Warning, Reason: text})
+	m.addHistory(cluster.Entry{Service: name, What: "record", Result: cluster.Warning, Reason: text})
 }
 
 // inventoryReported handles the list of VM records that a joining node has stored. The holder of a record is
@@ -141,7 +141,7 @@ func (m *Manager) inventoryReported(ev RecordsReported) {
 	for _, s := range m.order {
 		r, holder := m.VMRecords[s.name], m.holder(s.name)
 		isNews := holder == ev.Node || r.Version != before[s.name]
-		lacksIt := m.node(holder).takesPart() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
+		lacksIt := m.node(holder).isMember() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
 		if isNews && lacksIt && len(r.Stored) > 0 && r.Problem == "" && s.Owner != holder {
 			m.renumber(s.name, r.Version.Term, 0)
 			s.DefinedOn = 0

@@ -11,12 +11,12 @@ import (
 // broken handles a report that a service has failed on its owner. A report that is older than the service's
 // latest operation is ignored.
 func (m *Manager) broken(ev Broken) {
-	if m.paused() {
+	if m.inMaintenance() {
 		return
 	}
 	s := m.Services[ev.Service]
 	if s == nil || s.Owner != ev.Node || s.State != cluster.Started ||
-		s.LastOp != ev.Op || s.Frozen || !m.node(ev.Node).answers() {
+		s.LastOp != ev.Op || s.Frozen || !m.node(ev.Node).hasReported() {
 		return
 	}
 	if ev.ProgramFailed && m.excusesProgram(s) {
@@ -38,7 +38,7 @@ func (m *Manager) broken(ev Broken) {
 		m.note(ev.Node, "notice", "%s", ev.Reason) // the reason already names the resource
 	}
 	if len(s.DuplicateOn) > 0 {
-		m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whyEndedOn, m.nodeName(ev.Node))})
+		m.begin(s, &job{Kind: locateOnly, Origin: ev.Node, Why: reason.New(whyEndedOn, m.nodeName(ev.Node))})
 		return
 	}
 	m.fail(s, reason.New(whyStatusCheck, m.nodeName(ev.Node), ev.Reason))
@@ -66,7 +66,7 @@ func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure 
 
 // fail stops a service whose status check failed. Manager.recover then decides what happens next.
 func (m *Manager) fail(s *service, why reason.Reason) {
-	if m.paused() {
+	if m.inMaintenance() {
 		return
 	}
 	m.begin(s, &job{Kind: recovery, Origin: s.Owner, Why: why})
@@ -92,10 +92,10 @@ func (m *Manager) recover(s *service) {
 		m.transition(s, cluster.Stopped)
 		m.finish(s, cluster.DependencyRule)
 	case policy == "relocate":
-		j.Relocating = true
+		j.TryOtherNodes = true
 		m.restartNow(s)
 	case !m.exceeded(s, j.Origin):
-		j.Relocating = m.passedOver(s, j.Origin)
+		j.TryOtherNodes = m.passedOver(s, j.Origin)
 		m.restartNow(s)
 	case strings.Contains(policy, "disable"):
 		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; disabling", s.name)
@@ -105,7 +105,7 @@ func (m *Manager) recover(s *service) {
 	default:
 		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; attempting to relocate", s.name)
 		j.addReason(reason.New(whyRestartLimit))
-		j.Relocating = true
+		j.TryOtherNodes = true
 		m.restartNow(s)
 	}
 }

@@ -35,11 +35,11 @@ func recoveryScript(policy string, failing, online []string) string {
 ----
 `, policy)
 	for _, n := range []string{"n1", "n2", "n3"} {
-		word := "offline"
+		text := "offline"
 		if slices.Contains(online, n) {
-			word = "online"
+			text = "online"
 		}
-		fmt.Fprintf(&b, "node %s %s\n", n, word)
+		fmt.Fprintf(&b, "node %s %s\n", n, text)
 	}
 	b.WriteString("service a started on n1 changed 1\n")
 	for _, f := range failing {

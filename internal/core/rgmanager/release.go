@@ -43,11 +43,11 @@ func (m *Manager) releaseObstacle(r *Release) string {
 	switch s := m.Services[r.Service]; {
 	case s == nil || s.removed:
 		return "it was removed meanwhile"
-	case s.Job != nil && s.Job.Kind != look || s.SlotWait != nil || !s.State.Freezable():
+	case s.Job != nil && s.Job.Kind != locateOnly || s.SlotWait != nil || !s.State.Freezable():
 		return "the cluster is starting, stopping or moving it; try again"
 	case s.Owner != r.Owner:
 		return "it has started, stopped or moved meanwhile; try again"
-	case s.Owner != 0 && !m.node(s.Owner).answers():
+	case s.Owner != 0 && !m.node(s.Owner).hasReported():
 		return "its node " + m.nodeName(s.Owner) + " does not answer"
 	}
 	return ""

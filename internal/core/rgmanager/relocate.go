@@ -16,9 +16,9 @@ func (m *Manager) startFailed(s *service) {
 		return
 	}
 	j.Tried = j.Tried.With(j.Node)
-	if !j.Relocating && j.Kind != relocate && j.Kind != enableByDomain {
+	if !j.TryOtherNodes && j.Kind != relocate && j.Kind != enableByDomain {
 		m.noteAttempt(s, j.Node, "warning", "#71: Relocating failed service %s", s.name)
-		j.Relocating = true
+		j.TryOtherNodes = true
 	}
 	m.tryNextNode(s)
 }

@@ -27,8 +27,8 @@ func RequestID(ev Event) string {
 	case Acknowledged:
 		return ev.ID
 	case Fenced:
-		if ev.ByHand != nil {
-			return ev.ByHand.ID
+		if ev.FenceNode != nil {
+			return ev.FenceNode.ID
 		}
 	}
 	return ""
@@ -41,10 +41,10 @@ func (m *Manager) request(r Request) {
 	switch {
 	case r.switchesMaintenance():
 		m.switchMaintenance(r)
-	case m.Quorate && m.paused() && !r.allowedInMaintenance():
-		m.refuse(&r, cluster.TryAgain, 0, m.maintenancePhase().Notice())
+	case m.Quorate && m.inMaintenance() && !r.allowedInMaintenance():
+		m.replyNow(&r, cluster.TryAgain, 0, m.maintenancePhase().Notice())
 	case m.Stopping && !r.allowedInMaintenance():
-		m.refuse(&r, cluster.TryAgain, 0, reason.New(whyClusterStopping).String())
+		m.replyNow(&r, cluster.TryAgain, 0, reason.New(whyClusterStopping).String())
 	case (r.Verb == cluster.Lock || r.Verb == cluster.Unlock) && r.Service == "":
 		m.lock(r)
 	case (r.Verb == cluster.Drain || r.Verb == cluster.Undrain) && r.Service == "":
@@ -52,13 +52,13 @@ func (m *Manager) request(r Request) {
 	case r.Verb == cluster.Rebalance:
 		m.beginRebalance(r)
 	case s == nil || s.removed && r.Verb != cluster.Disable:
-		m.refuse(&r, cluster.NoService, 0, "")
+		m.replyNow(&r, cluster.NoService, 0, "")
 	case !m.Quorate:
-		m.refuse(&r, cluster.NoQuorum, 0, "")
+		m.replyNow(&r, cluster.NoQuorum, 0, "")
 	case s.Job != nil && s.Job.Kind == relocate && (r.Verb == cluster.Enable || r.Verb == cluster.Relocate):
-		m.refuse(&r, cluster.Deadlock, 0, "")
+		m.replyNow(&r, cluster.Deadlock, 0, "")
 	case s.Job != nil && s.Job.Kind == relocate:
-		m.refuse(&r, cluster.TryAgain, 0, "the service is being relocated")
+		m.replyNow(&r, cluster.TryAgain, 0, "the service is being relocated")
 	case s.Job != nil && s.Job.Phase == queued && s.Job.Then == migrating && s.Job.Request == nil:
 		// The job is a failback or drain migration that has not begun, so the request may cancel it.
 		if r.Verb == cluster.Freeze {
@@ -92,18 +92,18 @@ func (m *Manager) accept(r Request, s *service) *job {
 		j, result = nil, cluster.TryAgain // refuse the request before the service is stopped
 	}
 	if j != nil && m.storageHangs(s) {
-		m.refuse(&r, cluster.TryAgain, s.Owner, m.whyHangs(s).String())
+		m.replyNow(&r, cluster.TryAgain, s.Owner, m.whyHangs(s).String())
 		return nil
 	}
 	if j == nil {
-		m.refuse(&r, result, m.ownerFor(r, s, result), m.objection(r, s, result))
+		m.replyNow(&r, result, m.ownerFor(r, s, result), m.objection(r, s, result))
 		if r.Verb == cluster.Unfreeze && result == cluster.Success {
 			m.resettle(s)
 		}
 		return nil
 	}
 	if result, why := m.relocationRefusal(s, j); why != "" {
-		m.refuse(&r, result, s.Owner, why)
+		m.replyNow(&r, result, s.Owner, why)
 		return nil
 	}
 	j.Request = &r
@@ -157,22 +157,22 @@ func (m *Manager) plan(r Request, s *service) (*job, cluster.Result) {
 // (docs/dev/rhcs/clusvcadm.md, "Locking").
 func (m *Manager) lock(r Request) {
 	if !m.Quorate {
-		m.refuse(&r, cluster.NoQuorum, 0, "")
+		m.replyNow(&r, cluster.NoQuorum, 0, "")
 		return
 	}
 	if m.conf.Disabled && r.Verb == cluster.Unlock {
-		m.refuse(&r, cluster.Failure, 0, "cluster.conf disables the resource manager; remove disabled from <rm>")
+		m.replyNow(&r, cluster.Failure, 0, "cluster.conf disables the resource manager; remove disabled from <rm>")
 		return
 	}
-	word := "Unlocked"
+	text := "Unlocked"
 	if m.Locked = r.Verb == cluster.Lock; m.Locked {
-		word = "Locked"
+		text = "Locked"
 	}
 	m.intentChanged()
-	for _, id := range m.nodesWhere((*node).takesPart) {
-		m.note(id, "notice", "Resource Groups %s", word)
+	for _, id := range m.nodesWhere((*node).isMember) {
+		m.note(id, "notice", "Resource Groups %s", text)
 	}
-	m.refuse(&r, cluster.Success, 0, "")
+	m.replyNow(&r, cluster.Success, 0, "")
 	if !m.Locked {
 		for _, s := range m.order {
 			m.resettle(s)
@@ -181,9 +181,9 @@ func (m *Manager) lock(r Request) {
 }
 
 // resettle resumes the work that a freeze, clusvcadm -l or maintenance mode has held back: the first start in
-// this quorum, a start that waits for memory or anti-affinity (see room.go), and the moves of a drain.
+// this quorum, a start that waits for memory or anti-affinity (see constraints.go), and the moves of a drain.
 func (m *Manager) resettle(s *service) {
-	if s.Changed == 0 || len(s.AwaitsRoom) > 0 {
+	if s.Changed == 0 || len(s.AwaitsCapacity) > 0 {
 		m.considerLater(s)
 	}
 	m.retryMove(s)
@@ -233,7 +233,7 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 	}
 	switch s.State {
 	case cluster.Stopped, cluster.Recoverable, cluster.Disabled, cluster.Uninitialized:
-		return &job{Kind: enable, Origin: origin, Relocating: conflict}, 0
+		return &job{Kind: enable, Origin: origin, TryOtherNodes: conflict}, 0
 	case cluster.Recovering:
 		return nil, cluster.Success
 	case cluster.Failed:
@@ -283,7 +283,7 @@ func (m *Manager) planRelocate(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.Aborted
 	case target != 0 && target != s.Owner && m.fit(s, target, m.eligible()).Rival != "":
 		return nil, cluster.DependencyRule
-	case target != 0 && (m.noRoom(s, target) != "" || m.fitness(s, target) == placement.Hanging), target == 0 && !m.stuck(s).IsZero():
+	case target != 0 && (m.lacksCapacity(s, target) != "" || m.fitness(s, target) == placement.Hanging), target == 0 && !m.stuck(s).IsZero():
 		return nil, cluster.DependencyRule
 	case m.outlivesDependency(s):
 		return nil, cluster.DependencyRule
@@ -337,7 +337,7 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 		k = disable
 	}
 	on := s.Owner
-	unreachable := filter(s.MayRun, func(id cluster.NodeID) bool { return !m.answersFor(s, id) })
+	unreachable := filter(s.MayRun, func(id cluster.NodeID) bool { return !m.hasReportedService(s, id) })
 	inactive := s.State == cluster.Stopped || s.State == cluster.Disabled || s.State == cluster.Uninitialized
 	unlocated := s.State == cluster.Stopped && len(s.MayRun) > 0
 	switch {
@@ -348,8 +348,8 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	case k == stop && s.State == cluster.Disabled && len(s.MayRun) > 0: // its stop failed, or it was started manually
 		return nil, cluster.Failure
 	case k == stop && inactive && !unlocated:
-		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped {
-			s.AwaitsRoom, s.StoppedBy = nil, stop
+		if len(s.AwaitsCapacity) > 0 || s.State == cluster.Stopped {
+			s.AwaitsCapacity, s.StoppedBy = nil, stop
 			s.Backoff.reset()
 		}
 		return nil, cluster.Success
@@ -365,14 +365,14 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	case on == 0:
 		on = r.From
 	}
-	if !m.answersFor(s, on) {
+	if !m.hasReportedService(s, on) {
 		if s.State == cluster.Failed && k == disable {
 			m.transition(s, cluster.Disabled) // the node is or will be fenced, and stays in MayRun until then
 			return nil, cluster.Warning
 		}
 		return nil, m.whyBlocked(cluster.NodeIDs{on})
 	}
-	return &job{Kind: k, Origin: on, Relocating: s.State == cluster.Failed}, 0
+	return &job{Kind: k, Origin: on, TryOtherNodes: s.State == cluster.Failed}, 0
 }
 
 // whyBlocked returns the result code for a request that these nodes block.

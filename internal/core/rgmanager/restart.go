@@ -30,7 +30,7 @@ func (Restarting) kind() string     { return "restarting" }
 func (e Restarting) String() string { return fmt.Sprintf("restarting %d", e.Node) }
 
 func (m *Manager) restarting(ev Restarting) {
-	if n := m.node(ev.Node); n.takesPart() && n.Incarnation == ev.Incarnation && !n.Restarting {
+	if n := m.node(ev.Node); n.isMember() && n.Incarnation == ev.Incarnation && !n.Restarting {
 		n.Restarting = true
 		m.note(0, "notice", "cmand on %s is restarting; its services keep running", m.nodeName(ev.Node))
 	}
@@ -43,7 +43,7 @@ func (m *Manager) Restarts(id cluster.NodeID) bool { return m.node(id).Restartin
 // durable state left now.
 func (m *Manager) AwaitsSync() bool {
 	unsynced := func(id cluster.NodeID) bool { return m.Roster.Of(id) == epoch.Joining }
-	return m.Quorate && slices.ContainsFunc(m.nodesWhere((*node).takesPart), unsynced)
+	return m.Quorate && slices.ContainsFunc(m.nodesWhere((*node).isMember), unsynced)
 }
 
 // awaitDaemon gives the cmand of an online node time to return.
@@ -52,7 +52,7 @@ func (m *Manager) awaitDaemon(id cluster.NodeID) {
 	if m.node(id).Restarting {
 		grace = RestartTime
 	}
-	m.move(id, lost)
+	m.setNodeState(id, lost)
 	m.startTimer(grace, graceTimer, id)
 }
 
@@ -64,13 +64,13 @@ func (m *Manager) mayBeRestarting(id cluster.NodeID) bool {
 		return false
 	}
 	reliesOnDeadline := slices.ContainsFunc(m.methods(id), func(f conf.FenceMethod) bool { return m.fabric(f) || m.selfFencing(f) })
-	newcomers := len(m.Recalled) > 0 && !m.anyRecalls(func(r Recollection) bool { return r.describes(m.Ring) })
-	return n.Restarting || reliesOnDeadline || newcomers || m.anyRecalls(Recollection.sawRestart)
+	newcomers := len(m.LastKnown) > 0 && !m.anyLastKnown(func(r LastKnown) bool { return r.describes(m.Ring) })
+	return n.Restarting || reliesOnDeadline || newcomers || m.anyLastKnown(LastKnown.sawRestart)
 }
 
 // sawRestart reports whether any cmand was restarting. Such restarts often affect all nodes at once.
-func (r Recollection) sawRestart() bool {
-	for _, p := range r.Attendance.Nodes {
+func (r LastKnown) sawRestart() bool {
+	for _, p := range r.NodeStates.Nodes {
 		if p == PresenceRestarting {
 			return true
 		}
@@ -81,7 +81,7 @@ func (r Recollection) sawRestart() bool {
 // restartsInPlace reports whether the members come from a restart of cmand, and corosync has kept its quorum
 // since. Services still run on them, and may need the vote of the quorum device.
 func (m *Manager) restartsInPlace() bool {
-	return m.anyRecalls(func(r Recollection) bool { return r.describes(m.Ring) || !r.Rebooted && r.sawRestart() })
+	return m.anyLastKnown(func(r LastKnown) bool { return r.describes(m.Ring) || !r.Rebooted && r.sawRestart() })
 }
 
 // awaitRestart makes a forming quorum wait for the cmand of an online node.

@@ -62,8 +62,8 @@ type turn struct {
 	// Run identifies the attempt. The node runs its hooks once for each value.
 	Run   int64
 	Began Time `json:",omitempty"` // wall clock
-	// Boot is the node's boot ID before the reboot. Another ID is the only proof of the reboot.
-	Boot string `json:",omitempty"`
+	// BootID is the node's boot ID before the reboot. Another ID is the only proof of the reboot.
+	BootID string `json:"Boot,omitempty"`
 	// Undrain is set if the node is drained only for this turn.
 	Undrain bool `json:",omitempty"`
 	// Abandoned is set if the turn was cancelled before the reboot.
@@ -128,7 +128,7 @@ func (m *Manager) rebootRequested(r RebootRequest) {
 	}
 	result, lines := handle(r)
 	m.do(Reply{On: r.From, ID: r.ID, Result: result, Problem: strings.Join(lines, "\n")})
-	m.record(cluster.Entry{What: what, By: r.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
+	m.addHistory(cluster.Entry{What: what, By: r.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
 }
 
 // requestedNodes returns the nodes of a request. With All, the requesting node comes last, so that its terminal
@@ -156,7 +156,7 @@ func (m *Manager) rebootRefusal(r RebootRequest, ids []cluster.NodeID) (cluster.
 		return cluster.InvalidOperation, err.Error()
 	case len(ids) == 0:
 		return cluster.InvalidOperation, "the request names no node"
-	case m.paused():
+	case m.inMaintenance():
 		return cluster.TryAgain, m.maintenancePhase().Notice()
 	case m.Stopping:
 		return cluster.TryAgain, reason.New(whyClusterStopping).String()
@@ -164,11 +164,11 @@ func (m *Manager) rebootRefusal(r RebootRequest, ids []cluster.NodeID) (cluster.
 		return cluster.Failure, "the rolling reboot is stopped: " + m.rebootIncident()
 	}
 	for _, id := range ids {
-		n, awaited := m.node(id), t != nil && t.Node == id && t.Boot != ""
+		n, awaited := m.node(id), t != nil && t.Node == id && t.BootID != ""
 		switch {
 		case m.conf.NodeByID(id) == nil:
 			return cluster.TargetDead, fmt.Sprintf("node ID %d is not in cluster.conf", id)
-		case !n.takesPart() && n.State != lost && !awaited:
+		case !n.isMember() && n.State != lost && !awaited:
 			return cluster.TargetDead, m.nodeName(id) + " is not a member; start it, or name only the other nodes"
 		}
 	}
@@ -182,7 +182,7 @@ func (r RebootRequest) overrules(t *turn, ids []cluster.NodeID) bool {
 }
 
 // untouched reports whether the turn has changed nothing yet.
-func (t *turn) untouched() bool { return t.Boot == "" }
+func (t *turn) untouched() bool { return t.BootID == "" }
 
 // queueReboots adds the nodes of a request to the plan. A request that names the node of a stopped plan continues
 // that plan.
@@ -241,7 +241,7 @@ func (m *Manager) addTurn(id cluster.NodeID, r RebootRequest) bool {
 func (m *Manager) retryTurn(t *turn, r RebootRequest) {
 	m.Rolling.Failure, m.Rolling.Cancelled = reason.Reason{}, false
 	n, step := m.node(t.Node), t.Step
-	if sameBoot := n.takesPart() && n.Host == t.Boot; sameBoot || !t.committed() {
+	if sameBoot := n.isMember() && n.BootID == t.BootID; sameBoot || !t.committed() {
 		step, t.Run, t.Abandoned = cluster.RebootQueued, m.Revision.Serial, false
 	}
 	t.By, t.Options = r.By, r.Options

@@ -53,8 +53,8 @@ type RebootTask struct {
 }
 
 // Node returns the node whose turn it is.
-func (a RebootTask) Node() cluster.NodeID    { return a.On }
-func (a RebootTask) stamped(i uint64) Action { a.Op.Incarnation = i; return a }
+func (a RebootTask) Node() cluster.NodeID            { return a.On }
+func (a RebootTask) withIncarnation(i uint64) Action { a.Op.Incarnation = i; return a }
 
 func (a RebootTask) String() string {
 	what := map[cluster.RebootStep]string{cluster.RebootChecking: "check for the reboot", cluster.RebootUpgrading: "run the upgrade hooks",
@@ -112,7 +112,7 @@ func (m *Manager) endTurn(t *turn, last cluster.RebootStep, why reason.Reason) {
 	case cluster.RebootDropped:
 		entry.What = "reboot-cancelled"
 	}
-	m.recordTurn(t, entry)
+	m.addTurnHistory(t, entry)
 	*t = turn{Node: t.Node, By: t.By}
 	m.enterStep(t, last)
 }
@@ -122,14 +122,14 @@ func (m *Manager) failTurn(t *turn, why reason.Reason) {
 	m.resetStep()
 	m.intentChanged()
 	m.note(0, "err", "the rolling reboot is stopped: %s", m.rebootIncident())
-	m.recordTurn(t, cluster.Entry{What: "reboot", By: t.By, To: t.Node, Result: cluster.Failure, Reason: m.rebootIncident()})
+	m.addTurnHistory(t, cluster.Entry{What: "reboot", By: t.By, To: t.Node, Result: cluster.Failure, Reason: m.rebootIncident()})
 }
 
-func (m *Manager) recordTurn(t *turn, e cluster.Entry) {
+func (m *Manager) addTurnHistory(t *turn, e cluster.Entry) {
 	if t.Began != 0 {
 		e.Began = t.Began - m.Shift
 	}
-	m.record(e)
+	m.addHistory(e)
 }
 
 // stepTime returns the timeout of a turn's step, or 0 if the step consists of jobs, which have their own.
@@ -196,7 +196,7 @@ func (m *Manager) nodeFailure(t *turn) reason.Reason {
 		return reason.New(whyRebootFailedNode)
 	case n.down() && !mayBeAway:
 		return reason.New(whyRebootAbsent)
-	case t.empties() && n.takesPart() && n.Host != t.Boot:
+	case t.empties() && n.isMember() && n.BootID != t.BootID:
 		return reason.New(whyRebootUnplanned)
 	}
 	return reason.Reason{}
@@ -231,7 +231,7 @@ func (m *Manager) advanceTurn(t *turn) (waiting reason.Reason) {
 		return m.advanceReboot(t)
 	case cluster.RebootVerifying:
 		waiting = m.assign(t)
-		if unfit := m.unfitAfterReboot(t); n.takesPart() && !unfit.IsZero() { // it also explains a node that keeps joining
+		if unfit := m.unfitAfterReboot(t); n.isMember() && !unfit.IsZero() { // it also explains a node that keeps joining
 			waiting = unfit
 		}
 		if m.RollingStep.Done && waiting.IsZero() {
@@ -295,7 +295,7 @@ func (m *Manager) advanceCheck(t *turn) (waiting reason.Reason) {
 			t.Unmet = append(slices.Clip(t.Unmet), p.Need)
 		}
 	}
-	t.Boot, t.Services = n.Host, nil
+	t.BootID, t.Services = n.BootID, nil
 	for _, s := range m.order {
 		if s.Owner == t.Node || s.Home == t.Node {
 			t.Services = append(t.Services, s.name)
@@ -307,8 +307,8 @@ func (m *Manager) advanceCheck(t *turn) (waiting reason.Reason) {
 }
 
 // CheckReboot returns the result of a task with the step RebootChecking. It simulates a drain, so call it on a copy
-// of the manager, outside the event loop. `refuse` is as in Manager.Try.
-func (m *Manager) CheckReboot(a RebootTask, facts cluster.RebootFacts, refuse func(Action) string) RebootTaskDone {
+// of the manager, outside the event loop. `predictFailure` is as in Manager.Try.
+func (m *Manager) CheckReboot(a RebootTask, facts cluster.RebootFacts, predictFailure func(Action) string) RebootTaskDone {
 	ev := RebootTaskDone{Op: a.Op}
 	switch {
 	case a.Needless(facts):
@@ -316,7 +316,7 @@ func (m *Manager) CheckReboot(a RebootTask, facts cluster.RebootFacts, refuse fu
 	case len(facts.LastCopies) > 0:
 		ev.Error = facts.LastCopies[0]
 	default:
-		ev.Error = cmp.Or(facts.Problem, m.MayGo(a.On, a.Options, refuse))
+		ev.Error = cmp.Or(facts.Problem, m.SimulateDrain(a.On, a.Options, predictFailure))
 	}
 	return ev
 }
@@ -394,9 +394,9 @@ func (m *Manager) advancePreparation(t *turn) (waiting reason.Reason) {
 func (m *Manager) advanceReboot(t *turn) (waiting reason.Reason) {
 	n := m.node(t.Node)
 	switch {
-	case !n.takesPart():
+	case !n.isMember():
 		return reason.New(whyRebootNotBack)
-	case n.Host != t.Boot:
+	case n.BootID != t.BootID:
 		m.enterStep(t, cluster.RebootVerifying)
 		return reason.Reason{}
 	case n.leaves() || m.RollingStep.Incarnation == n.Incarnation:
@@ -425,7 +425,7 @@ func (m *Manager) unfitAfterReboot(t *turn) reason.Reason {
 	switch {
 	case n.VMsUnknown:
 		return reason.New(whyRebootNoLibvirt)
-	case m.keptOut(t.Node):
+	case m.excluded(t.Node):
 		return reason.Combine(whyDetail, reason.New(whyNotUnfenced), n.Problem)
 	case n.storageBlocks():
 		return reason.Combine(whyDetail, reason.New(whyStorageNotReady), reason.Literal(n.Shared.Report.Reason))

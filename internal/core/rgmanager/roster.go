@@ -23,7 +23,7 @@ func (m *Manager) CountsAsComplete(id cluster.NodeID) bool {
 // quorumView is like Manager.epochView, but omits the per-node facts. That makes it cheap enough for the
 // queries that run after every event.
 func (m *Manager) quorumView() epoch.View {
-	return epoch.View{Conf: m.conf, Ring: m.Ring, Quorate: m.Quorate, Manual: m.ExpectedByHand != 0,
+	return epoch.View{Conf: m.conf, Ring: m.Ring, Quorate: m.Quorate, Manual: m.ExpectedOverride != 0,
 		Updating: m.Update != nil, Shrinks: m.Update != nil && m.Update.LowersQuorum}
 }
 
@@ -37,7 +37,7 @@ func (m *Manager) epochView() epoch.View {
 	v.Nodes, v.Missing = make([]epoch.Node, len(m.Nodes)), m.missingRecords
 	for i, id := range m.nodeIDs() {
 		n := m.node(id)
-		v.Nodes[i] = epoch.Node{ID: id, Online: n.Online, Member: n.takesPart(), Down: n.down(),
+		v.Nodes[i] = epoch.Node{ID: id, Online: n.Online, Member: n.isMember(), Down: n.down(),
 			HasIntent: n.Stored.Compare(m.Revision) >= 0, Unreported: m.AwaitsInventory(id)}
 	}
 	return v
@@ -48,7 +48,7 @@ func (m *Manager) missingRecords(id cluster.NodeID) (missing epoch.Missing) {
 		record := m.VMRecords[r.Service]
 		missing.Any = true
 		missing.Obtainable = missing.Obtainable || len(record.Stored) > 0 || record.Renumbered
-		missing.InTransit = missing.InTransit || m.node(r.Version.Holder).takesPart()
+		missing.InTransit = missing.InTransit || m.node(r.Version.Holder).isMember()
 	}
 	return missing
 }

@@ -61,7 +61,7 @@ var evacuations = []struct {
 			ev.Members, ev.Online = append(ev.Members, m.Member(id)), append(ev.Online, id)
 		}
 		m.Step(ev)
-		return Fenced{Op: m.stamped(m.fenceAction(last)).(Fence).Op, Victim: last}
+		return Fenced{Op: m.withIncarnation(m.fenceAction(last)).(Fence).Op, Victim: last}
 	}},
 	{"drain", func(m *Manager) Event {
 		return Request{ID: "1", From: 1, Verb: cluster.Drain, Target: cluster.NodeID(len(m.Nodes))}
@@ -86,7 +86,7 @@ func playOut(m *Manager, first Event, step func(Event) []Action) (moved int) {
 		case Find:
 			ev := Found{Node: a.On}
 			for _, q := range a.Services {
-				ev.Services = append(ev.Services, Sighting{Op: q.Op})
+				ev.Services = append(ev.Services, FindResult{Op: q.Op})
 			}
 			todo = append(todo, step(ev)...)
 		case Start:

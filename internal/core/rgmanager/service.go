@@ -92,9 +92,9 @@ type activity struct {
 	// SlotWait is set while a node's limit on concurrent starts, stops or migrations holds the service back.
 	// Job may be nil meanwhile.
 	SlotWait *slotWait `json:",omitempty"`
-	// AwaitsRoom lists the nodes that reject the stopped service only because of memory or strict
-	// anti-affinity. The service starts when it fits on one of them (see room.go).
-	AwaitsRoom cluster.NodeIDs `json:",omitempty"`
+	// AwaitsCapacity lists the nodes that reject the stopped service only because of memory or strict
+	// anti-affinity. The service starts when it fits on one of them (see constraints.go).
+	AwaitsCapacity cluster.NodeIDs `json:"AwaitsRoom,omitempty"`
 	// Queue holds the requests that wait for Job to finish, oldest first.
 	Queue []Request `json:",omitempty"`
 	// LastOp identifies the latest operation on the service. A node's report that names an older one is

@@ -64,14 +64,14 @@ func (e DLMFenceRequested) String() string {
 }
 
 func (m *Manager) storageChanged(ev StorageChanged) {
-	if m.node(ev.Node).takesPart() && m.recordStorage(ev.Node, ev.Storage) {
+	if m.node(ev.Node).isMember() && m.setStorageReport(ev.Node, ev.Storage) {
 		m.storageStateChanged(ev.Node)
 	}
 }
 
-// recordStorage stores a node's report on its shared storage and returns whether it changes the storage
+// setStorageReport stores a node's report on its shared storage and returns whether it changes the storage
 // state.
-func (m *Manager) recordStorage(id cluster.NodeID, report cluster.Storage) bool {
+func (m *Manager) setStorageReport(id cluster.NodeID, report cluster.Storage) bool {
 	shared := &m.node(id).Shared
 	changed := shared.Report.State != report.State
 	shared.Report, shared.Unverified = report, false
@@ -82,7 +82,7 @@ func (m *Manager) recordStorage(id cluster.NodeID, report cluster.Storage) bool 
 // only when the storage first becomes ready after the node has joined, and not when it is restarted later.
 func (m *Manager) storageStateChanged(id cluster.NodeID) {
 	switch n := m.node(id); {
-	case !m.Quorate || !n.answers():
+	case !m.Quorate || !n.hasReported():
 	case n.Shared.FailbackDue && !n.storageBlocks():
 		m.nodeAvailable(id)
 	default:
@@ -105,7 +105,7 @@ func (m *Manager) awaitsStorage(s *service) bool {
 // showStorage adds a node's storage to its status.
 func (m *Manager) showStorage(member *cluster.Member) {
 	n := m.node(member.ID)
-	if report := n.Shared.Report; n.takesPart() && report.State != "" {
+	if report := n.Shared.Report; n.isMember() && report.State != "" {
 		member.Storage = &report
 		if report.Blocks() && member.Problem == "" {
 			member.Problem = reason.New(whyDetail, reason.New(whyStorageNotReady), report.Reason).String()
@@ -119,15 +119,15 @@ func (m *Manager) Storage(id cluster.NodeID) cluster.Storage { return m.node(id)
 // StorageWait returns why a node may not join DLM lockspaces yet, or "" if it may. A node that has not been
 // fenced yet could be using the same lockspaces in another partition.
 func (m *Manager) StorageWait(id cluster.NodeID) string {
-	missing := m.nodesWhere(func(n *node) bool { return !n.takesPart() && !n.down() })
+	missing := m.nodesWhere(func(n *node) bool { return !n.isMember() && !n.down() })
 	switch n := m.node(id); {
-	case !m.Quorate || !n.takesPart():
+	case !m.Quorate || !n.isMember():
 		return "waiting for quorum"
 	case n.leaves():
 		return "the node is leaving the cluster"
 	case len(missing) > 0:
 		return "waiting for " + m.names(missing) + " to join or be fenced"
-	case m.keptOut(id):
+	case m.excluded(id):
 		return "waiting for unfencing"
 	}
 	return ""
@@ -152,7 +152,7 @@ const (
 // LockHolder classifies a node, so that DLM can decide whether to release its locks.
 func (m *Manager) LockHolder(id cluster.NodeID) LockHolder {
 	switch n := m.node(id); {
-	case !m.Quorate || !m.lists(id), !n.down() && !n.answers():
+	case !m.Quorate || !m.lists(id), !n.down() && !n.hasReported():
 		return HolderPending
 	case !n.runsDLM() && !n.Shared.Unverified:
 		return HolderReleased
@@ -166,7 +166,7 @@ func (m *Manager) LockHolder(id cluster.NodeID) LockHolder {
 // is still a member, it is evicted when ev.Evict names its incarnation. After a healed partition two members
 // request each other's fencing, and the first request wins.
 func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
-	if from := m.node(ev.From); !m.Quorate || !from.takesPart() || from.cutOff() || from.Shared.Evicted {
+	if from := m.node(ev.From); !m.Quorate || !from.isMember() || from.fabricFenced() || from.Shared.Evicted {
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.NoQuorum})
 		return
 	}
@@ -174,7 +174,7 @@ func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
 	switch n, holder := m.node(ev.Node), m.LockHolder(ev.Node); {
 	case holder == HolderUnfenced:
 		m.scheduleFencing(ev.Node, 0, reason.New(whyHoldsLocks))
-	case holder == HolderMember && ev.Evict == n.Incarnation && !m.paused():
+	case holder == HolderMember && ev.Evict == n.Incarnation && !m.inMaintenance():
 		m.note(ev.From, "err", "evicting %s: DLM cannot recover its locks until it is fenced", m.nodeName(ev.Node))
 		n.Shared.Evicted = true
 		m.do(Evict{On: ev.From, Victim: ev.Node})

@@ -47,12 +47,12 @@ func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
 // hasSlot reports whether a node has a free slot. A member that has not reported its services has none. A
 // node that has left can still have a free slot, so that waiting jobs resume and detect its departure.
 func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
-	if n := m.node(id); n.takesPart() && !n.answers() {
+	if n := m.node(id); n.isMember() && !n.hasReported() {
 		return false // the node could miss the action, or be unable to report its result
 	}
 	if m.slotUse == nil {
 		m.slotUse = make(slotUse, len(m.Nodes))
-		for _, s := range m.awake() {
+		for _, s := range m.activeServices() {
 			m.acquire(s)
 		}
 	}
@@ -75,7 +75,7 @@ func (m *Manager) acquire(s *service) {
 	}
 	switch j := s.Job; j.Phase {
 	case finding, starting, cleaning:
-		if j.Kind != look {
+		if j.Kind != locateOnly {
 			m.slotUse.add(startSlot, j.Node, wholeSlot)
 		}
 	case stopping:
@@ -116,7 +116,7 @@ func (m *Manager) resume(s *service) {
 	default:
 		inPlace := j.Kind == restart || j.From == j.Node || j.LastResort
 		if v := m.fit(s, j.Node, m.eligible()); v.Rival != "" || v.Score == placement.Illegal && !inPlace {
-			j.Relocating = true
+			j.TryOtherNodes = true
 			m.tryNextNode(s)
 			return
 		}

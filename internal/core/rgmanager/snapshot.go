@@ -61,12 +61,12 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 			m.do(m.fenceAction(id))
 		}
 	}
-	for _, r := range m.Reboots {
+	for _, r := range m.PendingPowerOns {
 		if r.By == local && r.On != (Op{}) {
 			m.do(r.powerOn())
 		}
 	}
-	if n := m.node(local); n.takesPart() && n.Unfence != (Op{}) {
+	if n := m.node(local); n.isMember() && n.Unfence != (Op{}) {
 		m.do(Unfence{Op: n.Unfence, On: local})
 	}
 	if u := m.Update; u != nil && u.Waiting.Has(local) {
@@ -76,16 +76,16 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 			m.do(Stage{Op: u.Op, On: local, Text: u.Text})
 		}
 	}
-	cutOff := m.node(local).takesPart() && m.node(local).cutOff()
-	if cutOff {
+	fabricFenced := m.node(local).isMember() && m.node(local).fabricFenced()
+	if fabricFenced {
 		m.note(local, "err", "%s cannot run services: %s", m.nodeName(local), m.node(local).Problem)
 	}
 	for _, s := range m.order {
-		if cutOff || !m.Quorate && s.MayRun.Has(local) {
+		if fabricFenced || !m.Quorate && s.MayRun.Has(local) {
 			m.do(Stop{On: local, Service: s.name, Hard: true})
 		}
 	}
-	if n := m.node(local); n.takesPart() && (!n.answers() || n.VMsUnknown) && n.Probe != (Op{}) {
+	if n := m.node(local); n.isMember() && (!n.hasReported() || n.VMsUnknown) && n.Probe != (Op{}) {
 		m.do(Probe{Op: n.Probe, On: local, VMsOptional: m.vmsOptional(n)})
 	}
 	return m.actions

@@ -10,7 +10,7 @@ import (
 // With two_node or a quorum device, two quorums need not share a node. This file uses package epoch to keep
 // members with outdated state from forming a quorum.
 
-// DiskEpoch reports the epochs that are stored on the quorum disk (the "stamp", see cluster.Stamp). If there
+// DiskEpoch reports the epochs that are stored on the quorum disk (the "stamp", see cluster.EpochStamp). If there
 // is no quorum, the sender must follow this event with a View event.
 type DiskEpoch struct {
 	Ring   cluster.RingID // the membership in which the stamp was read
@@ -25,12 +25,12 @@ func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum 
 // after a DiskEpoch, or if the quorum has not yet found its own stamp on the disk.
 func (m *Manager) AwaitsDiskEpoch() bool { return m.Tracker.AwaitsDisk(m.quorumView()) }
 
-// StampsDisk reports whether the quorum disk must record the epoch in which a node first misses a change.
-func (m *Manager) StampsDisk() bool { return m.quorumView().StampsDisk() }
+// WritesEpochStamp reports whether the quorum disk must record the epoch in which a node first misses a change.
+func (m *Manager) WritesEpochStamp() bool { return m.quorumView().WritesEpochStamp() }
 
-// StampDurable reports whether the absent nodes either cannot form a quorum, or would detect that they have
+// EpochStampDurable reports whether the absent nodes either cannot form a quorum, or would detect that they have
 // missed the changes so far. No change is acknowledged until then.
-func (m *Manager) StampDurable() bool { return m.Tracker.Durable(m.epochView()) }
+func (m *Manager) EpochStampDurable() bool { return m.Tracker.Durable(m.epochView()) }
 
 // Outdated reports whether the members are waiting for an absent node that may have newer state. During that
 // time they leave the vote of the quorum device to the other nodes, unless the cluster is only restarting.
@@ -79,7 +79,7 @@ func (m *Manager) mayBeStale(latest uint64) bool {
 	verdict := m.Tracker.Prove(m.epochView(), latest)
 	switch verdict {
 	case epoch.Unproven:
-		absent := m.nodesWhere(func(n *node) bool { return !n.takesPart() })
+		absent := m.nodesWhere(func(n *node) bool { return !n.isMember() })
 		m.warnStale(fmt.Sprintf("continuing with config_version %d without %s; any changes to cluster.conf, service settings and VMs that are stored only there are not applied",
 			m.conf.Version, m.names(absent)))
 	case epoch.Wait:
@@ -90,7 +90,7 @@ func (m *Manager) mayBeStale(latest uint64) bool {
 
 func (m *Manager) warnStale(text string) {
 	m.note(0, "warning", "Quorum: %s", text)
-	m.record(cluster.Entry{What: "quorum", Result: cluster.Warning, Reason: text})
+	m.addHistory(cluster.Entry{What: "quorum", Result: cluster.Warning, Reason: text})
 }
 
 // staleProblem explains why the members are waiting for absent nodes, and what the administrator can do. It

@@ -17,9 +17,9 @@ type state struct {
 	// Quorate is set if the members may make decisions. It is stricter than corosync's quorum; see
 	// Manager.lacksOwnQuorum and Manager.mayBeStale.
 	Quorate bool
-	// ExpectedByHand is the expected votes set with cman_tool expected -e. 0 means that cluster.conf
+	// ExpectedOverride is the expected votes set with cman_tool expected -e. 0 means that cluster.conf
 	// determines them.
-	ExpectedByHand int `json:"Forced,omitempty"`
+	ExpectedOverride int `json:"Forced,omitempty"`
 	// Formed is set once the cluster has had quorum. Until then, there is no service state to report.
 	Formed bool
 	// Tracker holds the epochs (sequence numbers of quorums) and the roster (members and unfenced lost nodes).
@@ -48,19 +48,19 @@ type state struct {
 	Removed []conf.Service `json:",omitempty"`
 	// Orphans are unmanaged services that may still run, by full name.
 	Orphans map[string]orphan `json:",omitempty"`
-	// RemovedCutOff holds the nodes that were deleted from Config while they may have been fabric-fenced. A
+	// RemovedFabricFenced holds the nodes that were deleted from Config while they may have been fabric-fenced. A
 	// node that is added again still counts as fenced, unless its host has rebooted.
-	RemovedCutOff map[cluster.NodeID]storage `json:",omitempty"`
-	// Reboots lists the fence method runs after which a node may need to be powered on.
-	Reboots []*reboot `json:",omitempty"`
+	RemovedFabricFenced map[cluster.NodeID]storage `json:"RemovedCutOff,omitempty"`
+	// PendingPowerOns lists the fence method runs after which a node may need to be powered on.
+	PendingPowerOns []*pendingPowerOn `json:"Reboots,omitempty"`
 	// VMRecords has the newest version of each VM record, by service name.
 	VMRecords map[string]vmRecord `json:",omitempty"`
 	// Unwatched marks the records that are stale because their VM has been outside cluster.conf, by service name.
 	Unwatched map[string]unwatched `json:",omitempty"`
 	// Watchdogs holds the latest watchdog timeout of each node that has one, in milliseconds.
 	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
-	// Recalled holds what the members of a new cluster have stored, until their first quorum forms.
-	Recalled map[cluster.NodeID]Recollection `json:",omitempty"`
+	// LastKnown holds what the members of a new cluster have stored, until their first quorum forms.
+	LastKnown map[cluster.NodeID]LastKnown `json:"Recalled,omitempty"`
 	// RecordKeys has the keys with which records are encrypted for the members.
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
@@ -79,15 +79,15 @@ type state struct {
 
 // node is the replicated state of one <clusternode>.
 type node struct {
-	// State is changed only by Manager.move.
+	// State is changed only by Manager.setNodeState.
 	State Lifecycle
 	// Online is set if the node is in the corosync membership, whether or not its cmand has joined.
 	Online bool
 	// Departed is set if the node's cmand has left gracefully and its corosync is about to exit.
 	Departed bool `json:",omitempty"`
-	// Lingers is set if the node's cmand has left gracefully and its corosync keeps voting
+	// StillVotes is set if the node's cmand has left gracefully and its corosync keeps voting
 	// (View.CorosyncStays).
-	Lingers bool `json:",omitempty"`
+	StillVotes bool `json:"Lingers,omitempty"`
 	// Restarting is set from the announcement of a restart until the next cmand joins, or the node is given up.
 	Restarting bool `json:",omitempty"`
 	// DeviceLost is set if the quorum device does not vote for the node.
@@ -97,9 +97,9 @@ type node struct {
 	// CatchUpBy is when a leaving node stops waiting for the others to store its VM records; 0 if it does not
 	// wait for that.
 	CatchUpBy Time `json:",omitempty"`
-	// SaidOff is set if the node is down because a fence device, an administrator or clean_start declared
+	// ConfirmedOff is set if the node is down because a fence device, an administrator or clean_start declared
 	// it to be off.
-	SaidOff bool `json:",omitempty"`
+	ConfirmedOff bool `json:"SaidOff,omitempty"`
 	// Incarnation identifies the node's latest cmand process that joined. It is 0 if none has joined.
 	Incarnation uint64
 	// Probe identifies the latest Probe action, which asks the node which services it runs.
@@ -117,9 +117,9 @@ type node struct {
 	Until  Time   `json:",omitempty"`
 	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.
 	Victim victim `json:",omitzero"`
-	// ByHand is the latest fence_node result for the node, kept until the node is confirmed down, rejoins, or
+	// ManualFence is the latest fence_node result for the node, kept until the node is confirmed down, rejoins, or
 	// fails to leave the membership in time.
-	ByHand *byHand `json:",omitempty"`
+	ManualFence *manualFenceResult `json:"ByHand,omitempty"`
 
 	// Drained is set if an administrator wants no services to run on the node.
 	Drained bool `json:",omitempty"`
@@ -145,8 +145,8 @@ type node struct {
 	FenceCheck *fenceCheck `json:",omitempty"`
 	// Failed is set from a failure of the node until its failback_delay has expired.
 	Failed bool `json:",omitempty"`
-	// Condemned is set while fault_fencing evacuates and evicts the node. It is only used in state ready.
-	Condemned *condemnation `json:",omitempty"`
+	// PendingEviction is set while fault_fencing evacuates and evicts the node. It is only used in state ready.
+	PendingEviction *pendingEviction `json:"Condemned,omitempty"`
 	// Spared is the latest reason why fault_fencing did not fence the node.
 	Spared string `json:",omitempty"`
 	// Size describes the node's hardware and unmanaged VMs. It is zero until the node has reported it.

@@ -29,7 +29,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 	member := func(id cluster.NodeID, name string, configured bool) {
 		n := m.node(id)
 		st.Members = append(st.Members, cluster.Member{Name: name, ID: id, Configured: configured,
-			Known: configured || n.Online || n.takesPart(), Online: n.Online, Local: id == local, Manager: n.takesPart() && !n.leaves() && !m.keptOut(id),
+			Known: configured || n.Online || n.isMember(), Online: n.Online, Local: id == local, Manager: n.isMember() && !n.leaves() && !m.excluded(id),
 			Drained: n.Drained, Problem: cmp.Or(n.Problem.String(), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
 			NeededForQuorum: m.stopsCluster(id), Restarting: n.Restarting, LeftRunning: m.holdingOrphans(id)})
 		m.showStorage(&st.Members[len(st.Members)-1])
@@ -64,7 +64,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		if len(s.DuplicateOn) > 1 {
 			svc.DuplicateOn = s.DuplicateOn
 		}
-		svc.Record, svc.Size, svc.AwaitsRoom = m.RecordStatus(s.name), s.Demand.Size, len(s.AwaitsRoom) > 0
+		svc.Record, svc.Size, svc.AwaitsCapacity = m.RecordStatus(s.name), s.Demand.Size, len(s.AwaitsCapacity) > 0
 		if s.Partial {
 			svc.FailedResources = s.FailedResources
 		}
@@ -80,21 +80,21 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 // Names returns the full names of all services, sorted.
 func (m *Manager) Names() []string { return slices.Sorted(maps.Keys(m.Services)) }
 
-// Record is the part of a service's state that the daemon needs to monitor the service.
-type Record struct {
+// Ownership is the part of a service's state that the daemon needs to monitor the service.
+type Ownership struct {
 	Owner   cluster.NodeID
 	Started bool // the service is started and has no job
 	Op      Op   // the service's latest operation
 }
 
-// Record returns a service's owner, latest operation and whether it is started. The result is unrelated to VM
+// Ownership returns a service's owner, latest operation and whether it is started. The result is unrelated to VM
 // records. It returns false if there is no such service.
-func (m *Manager) Record(name string) (Record, bool) {
+func (m *Manager) Ownership(name string) (Ownership, bool) {
 	s := m.Services[name]
 	if s == nil {
-		return Record{}, false
+		return Ownership{}, false
 	}
-	return Record{Owner: s.Owner, Started: s.State == cluster.Started && s.Job == nil, Op: s.LastOp}, true
+	return Ownership{Owner: s.Owner, Started: s.State == cluster.Started && s.Job == nil, Op: s.LastOp}, true
 }
 
 // Incarnation returns the number of the latest cmand process that joined from a node, even if it has since
@@ -104,14 +104,14 @@ func (m *Manager) Incarnation(id cluster.NodeID) uint64 { return m.node(id).Inca
 // Member returns a member as the latest view described it. If the node is not a member, only the Node field
 // is set.
 func (m *Manager) Member(id cluster.NodeID) Member {
-	if n := m.node(id); n.takesPart() {
-		return Member{Node: id, Incarnation: n.Incarnation, Host: n.Host, Unfenced: n.unfenced(), Watchdog: n.Watchdog}
+	if n := m.node(id); n.isMember() {
+		return Member{Node: id, Incarnation: n.Incarnation, BootID: n.BootID, Unfenced: n.unfenced(), Watchdog: n.Watchdog}
 	}
 	return Member{Node: id}
 }
 
-// CutOff reports whether a node was fabric-fenced and has not rebooted since.
-func (m *Manager) CutOff(id cluster.NodeID) bool { return m.node(id).cutOff() }
+// FabricFenced reports whether a node was fabric-fenced and has not rebooted since.
+func (m *Manager) FabricFenced(id cluster.NodeID) bool { return m.node(id).fabricFenced() }
 
 // Released reports whether a node's cmand may exit.
 func (m *Manager) Released(id cluster.NodeID) bool { return m.node(id).State == released }

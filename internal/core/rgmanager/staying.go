@@ -15,9 +15,9 @@ import (
 // delay that a full or hung disk on another node causes.
 const catchUpTime = 30 * time.Second
 
-// mayGo reports whether a leaving node that runs no managed service may exit. It starts and ends the node's
+// mayExit reports whether a leaving node that runs no managed service may exit. It starts and ends the node's
 // wait for the VM records to be stored.
-func (m *Manager) mayGo(id cluster.NodeID) bool {
+func (m *Manager) mayExit(id cluster.NodeID) bool {
 	n := m.node(id)
 	staying := m.nodesWhere(func(n *node) bool { return n.stays() && !n.DeviceUnreported })
 	if !m.quorateAlone(staying) {
@@ -33,7 +33,7 @@ func (m *Manager) mayGo(id cluster.NodeID) bool {
 	case m.Now >= n.CatchUpBy:
 		why := m.nodeName(id) + " leaves although the VM records are not stored on " + m.names(behind) + "; check the state directory there"
 		m.note(0, "warning", "%s", why)
-		m.record(cluster.Entry{What: "record", From: id, Result: cluster.Warning, Reason: why})
+		m.addHistory(cluster.Entry{What: "record", From: id, Result: cluster.Warning, Reason: why})
 		return true
 	}
 	return false
@@ -41,7 +41,7 @@ func (m *Manager) mayGo(id cluster.NodeID) bool {
 
 // needsLeavers reports whether a staying member may lack state that it must get from the leaving nodes.
 func (m *Manager) needsLeavers(id cluster.NodeID) bool {
-	if !m.node(id).takesPart() || len(m.RecordKeys) == 0 { // scenarios need not simulate VM records
+	if !m.node(id).isMember() || len(m.RecordKeys) == 0 { // scenarios need not simulate VM records
 		return false
 	}
 	// The roster decides whether the node keeps quorum without the nodes that were there before it.

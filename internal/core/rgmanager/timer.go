@@ -37,22 +37,22 @@ func (w *timer) wait() Wait {
 type purpose string
 
 const (
-	graceTimer    purpose = "grace"    // GraceTime, in which the node's cmand may rejoin
-	fenceTimer    purpose = "fence"    // pause before fencing the node, or before retrying its fence methods
-	inquiryTimer  purpose = "inquiry"  // pause before the members ask about the node again
-	ringTimer     purpose = "ring"     // deadline to leave the membership after an agent reported success
-	outliveTimer  purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
-	unfenceTimer  purpose = "unfence"  // pause before the node retries unfencing
-	departTimer   purpose = "depart"   // pause before a leaving node is asked again which services it runs
-	doubtTimer    purpose = "doubt"    // pause before the node is asked again about unknown service states
-	evacuateTimer purpose = "evacuate" // deadline to migrate the VMs off a host that is shutting down
-	byHandTimer   purpose = "byhand"   // like ringTimer, but after fence_node; owned by node.ByHand
-	switchTimer   purpose = "switch"   // deadline to confirm a maintenance mode change; owned by state.Switch
-	settleTimer   purpose = "settle"   // pause between queries after a failed migration; owned by the job
-	failbackTimer purpose = "failback" // failback_delay
-	evictTimer    purpose = "evict"    // deadline to leave the membership after a fault_fencing eviction
-	drainTimer    purpose = "drain"    // joinTime; owned by node.Drain
-	rollingTimer  purpose = "rolling"  // deadline of the current step of a rolling reboot
+	graceTimer       purpose = "grace"    // GraceTime, in which the node's cmand may rejoin
+	fenceTimer       purpose = "fence"    // pause before fencing the node, or before retrying its fence methods
+	inquiryTimer     purpose = "inquiry"  // pause before the members ask about the node again
+	ringTimer        purpose = "ring"     // deadline to leave the membership after an agent reported success
+	outliveTimer     purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
+	unfenceTimer     purpose = "unfence"  // pause before the node retries unfencing
+	departTimer      purpose = "depart"   // pause before a leaving node is asked again which services it runs
+	doubtTimer       purpose = "doubt"    // pause before the node is asked again about unknown service states
+	evacuateTimer    purpose = "evacuate" // deadline to migrate the VMs off a host that is shutting down
+	manualFenceTimer purpose = "byhand"   // like ringTimer, but after fence_node; owned by node.ManualFence
+	switchTimer      purpose = "switch"   // deadline to confirm a maintenance mode change; owned by state.Switch
+	settleTimer      purpose = "settle"   // pause between queries after a failed migration; owned by the job
+	failbackTimer    purpose = "failback" // failback_delay
+	evictTimer       purpose = "evict"    // deadline to leave the membership after a fault_fencing eviction
+	drainTimer       purpose = "drain"    // joinTime; owned by node.Drain
+	rollingTimer     purpose = "rolling"  // deadline of the current step of a rolling reboot
 
 	retryTimer   purpose = "retry"   // the pause before a stopped service is started again
 	resumeTimer  purpose = "resume"  // the pause before a paused VM is resumed
@@ -140,7 +140,7 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.inquire(w.Node)
 	case ringTimer:
 		m.stillInRing(w.Node)
-	case byHandTimer:
+	case manualFenceTimer:
 		m.checkFenceNode(w.Node)
 	case outliveTimer:
 		m.outlived(w.Node)
@@ -151,7 +151,7 @@ func (m *Manager) elapsed(ev Elapsed) {
 	case departTimer:
 		m.departAgain(w.Node)
 	case doubtTimer:
-		m.lookAgain(w.Node)
+		m.retryLocate(w.Node)
 	case evacuateTimer:
 		m.evacuationOver(w.Node)
 	case failbackTimer:

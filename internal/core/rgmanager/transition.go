@@ -24,13 +24,13 @@ var transitions = map[cluster.State][]cluster.State{
 
 // transition changes the state of a service. When the service is started or disabled, it also records whether
 // the service should run (service.Want). A transition that is missing from the table is still made, because a
-// panic would crash every cmand at once. Manager.Lifecycle reports such a transition to the tests.
+// panic would crash every cmand at once. Manager.CheckInvariants reports such a transition to the tests.
 func (m *Manager) transition(s *service, to cluster.State) {
 	listed := to == s.State || to == cluster.Uninitialized || slices.Contains(transitions[s.State], to)
-	if !listed && m.unlisted == nil {
-		m.unlisted = fmt.Errorf("%s: unexpected transition from %s to %s", s.name, s.State, to)
+	if !listed && m.violation == nil {
+		m.violation = fmt.Errorf("%s: unexpected transition from %s to %s", s.name, s.State, to)
 	}
-	m.wake(s)
+	m.markActive(s)
 	if to != s.State {
 		s.Impairment = impairment{}
 	}

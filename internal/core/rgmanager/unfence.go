@@ -23,7 +23,7 @@ const contestedPause = 3 * time.Second
 func (m *Manager) admit(id cluster.NodeID) {
 	n := m.node(id)
 	switch {
-	case n.cutOff():
+	case n.fabricFenced():
 		n.Problem = reason.New(whyNeedsReboot, m.nodeName(id))
 		m.note(id, "err", "%s cannot run services: %s", m.nodeName(id), n.Problem)
 		for _, s := range m.order {
@@ -48,17 +48,17 @@ func unfenceDevices(n *conf.Node) []conf.Device {
 	return n.Unfence
 }
 
-// keptOut reports whether a member gets no services because it is fabric-fenced or not yet unfenced, or
+// excluded reports whether a member gets no services because it is fabric-fenced or not yet unfenced, or
 // because a change of its watchdog is not durable yet.
-func (m *Manager) keptOut(id cluster.NodeID) bool {
+func (m *Manager) excluded(id cluster.NodeID) bool {
 	n := m.node(id)
-	return n.cutOff() || !n.unfenced() && m.needsUnfencing(id) || n.watchdogUnstored()
+	return n.fabricFenced() || !n.unfenced() && m.needsUnfencing(id) || n.watchdogUnstored()
 }
 
 // contested reports whether a node of a two-node cluster is neither a member nor known to be off. That node
 // may also have quorum, and may fabric-fence the remaining member.
 func (m *Manager) contested() bool {
-	return m.conf.TwoNode && m.anyNode(func(n *node) bool { return !n.takesPart() && !n.down() })
+	return m.conf.TwoNode && m.anyNode(func(n *node) bool { return !n.isMember() && !n.down() })
 }
 
 // unfence tells a node to run the devices in its <unfence> section. While the peer in a two-node cluster may
@@ -75,7 +75,7 @@ func (m *Manager) unfence(id cluster.NodeID) {
 
 // unfenceAgain retries unfencing when the unfenceTimer expires.
 func (m *Manager) unfenceAgain(id cluster.NodeID) {
-	if n := m.node(id); n.takesPart() && m.Quorate && m.keptOut(id) && !n.cutOff() {
+	if n := m.node(id); n.isMember() && m.Quorate && m.excluded(id) && !n.fabricFenced() {
 		m.unfence(id)
 	}
 }
@@ -84,30 +84,30 @@ func (m *Manager) unfenceAgain(id cluster.NodeID) {
 // node to use its storage again.
 func (m *Manager) unfenced(ev Unfenced) {
 	n := m.node(ev.Node)
-	if !m.lists(ev.Node) || ev.ByHand == "" && (!n.takesPart() || n.Unfence != ev.Op) {
+	if !m.lists(ev.Node) || ev.User == "" && (!n.isMember() || n.Unfence != ev.Op) {
 		return
 	}
 	n.Unfence = Op{}
 	if ev.Error != "" {
 		m.note(ev.Node, "err", "unfence %s failed: %s", m.nodeName(ev.Node), ev.Error)
 		if n.Problem.Text != ev.Error {
-			m.record(cluster.Entry{What: "unfence", To: ev.Node, By: ev.ByHand, Result: cluster.Failure, Reason: ev.Error})
+			m.addHistory(cluster.Entry{What: "unfence", To: ev.Node, By: ev.User, Result: cluster.Failure, Reason: ev.Error})
 		}
 		n.apply(onUnfenceRequired)
 		n.Problem = reason.Literal(ev.Error)
 		m.startTimer(unfencePause, unfenceTimer, ev.Node)
 		return
 	}
-	if ev.ByHand == "" && m.contested() { // the peer may have fabric-fenced the node again since
+	if ev.User == "" && m.contested() { // the peer may have fabric-fenced the node again since
 		m.unfence(ev.Node)
 		return
 	}
 	m.note(ev.Node, "notice", "unfence %s success", m.nodeName(ev.Node))
-	m.record(cluster.Entry{What: "unfence", To: ev.Node, By: ev.ByHand})
+	m.addHistory(cluster.Entry{What: "unfence", To: ev.Node, By: ev.User})
 	m.stopTimer(unfenceTimer, ev.Node)
 	n.apply(onUnfenced)
 	n.Registered, n.Problem = true, reason.Reason{}
-	if n.answers() && m.Quorate {
+	if n.hasReported() && m.Quorate {
 		m.nodeAvailable(ev.Node)
 	}
 }

@@ -92,7 +92,7 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 		n := m.node(id)
 		switch {
 		case m.conf.NodeByID(id) == nil || c.NodeByID(id) != nil:
-		case n.takesPart():
+		case n.isMember():
 			return fmt.Sprintf("Cannot remove node %s while it is a member. Stop cmand on it first.", m.nodeName(id))
 		case !n.down():
 			return fmt.Sprintf("Cannot remove node %s: it is unreachable and not known to be powered off. Fence it first.", m.nodeName(id))
@@ -113,7 +113,7 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 		return why
 	}
 	online := m.online()
-	up := m.nodesWhere((*node).takesPart)
+	up := m.nodesWhere((*node).isMember)
 	if u := m.Update; u != nil {
 		up = slices.DeleteFunc(up, func(id cluster.NodeID) bool { return !u.Stored.Has(id) })
 	}
@@ -155,7 +155,7 @@ func (m *Manager) splits(c *conf.Config) string {
 // updatePhase starts the next phase of the update by sending an action to every member.
 func (m *Manager) updatePhase(action func(op Op, id cluster.NodeID) Action) {
 	u := m.Update
-	u.Op, u.Waiting = m.nextOp(), m.nodesWhere((*node).takesPart)
+	u.Op, u.Waiting = m.nextOp(), m.nodesWhere((*node).isMember)
 	for _, id := range u.Waiting {
 		m.do(action(u.Op, id))
 	}
@@ -186,7 +186,7 @@ func (m *Manager) updateMembers(joined []cluster.NodeID) {
 		return
 	}
 	for _, id := range m.Update.Waiting {
-		if m.node(id).takesPart() {
+		if m.node(id).isMember() {
 			continue
 		}
 		m.Update.Waiting = m.Update.Waiting.Without(id)
@@ -202,7 +202,7 @@ func (m *Manager) updateMembers(joined []cluster.NodeID) {
 
 // unstage tells every member to discard the staged file of an aborted update.
 func (m *Manager) unstage() {
-	for _, id := range m.nodesWhere((*node).takesPart) {
+	for _, id := range m.nodesWhere((*node).isMember) {
 		m.do(Stage{On: id})
 	}
 }
@@ -254,5 +254,5 @@ func (m *Manager) updateNext() {
 	m.Update = nil
 	m.do(reply)
 	entry.Result = reply.Result
-	m.record(entry)
+	m.addHistory(entry)
 }

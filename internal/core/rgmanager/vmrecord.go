@@ -43,13 +43,13 @@ func (m *Manager) setVMRecord(name string, r vmRecord) {
 // AwaitsInventory reports whether a member has yet to report its stored VM records and its public key.
 func (m *Manager) AwaitsInventory(id cluster.NodeID) bool {
 	n := m.node(id)
-	return n.takesPart() && m.RecordKeys[id].Incarnation != n.Incarnation
+	return n.isMember() && m.RecordKeys[id].Incarnation != n.Incarnation
 }
 
 // RecordRecipients returns the members' public keys, for which VM records are encrypted.
 func (m *Manager) RecordRecipients() [][]byte {
 	var keys [][]byte
-	for _, id := range m.nodesWhere((*node).takesPart) {
+	for _, id := range m.nodesWhere((*node).isMember) {
 		if !m.AwaitsInventory(id) {
 			keys = append(keys, m.RecordKeys[id].Public)
 		}
@@ -82,7 +82,7 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	if s == nil || !m.Quorate {
 		return cluster.RecordRole{}, false
 	}
-	if !m.node(id).takesPart() || m.AwaitsInventory(id) || slices.ContainsFunc(s.MayRun, m.AwaitsInventory) {
+	if !m.node(id).isMember() || m.AwaitsInventory(id) || slices.ContainsFunc(s.MayRun, m.AwaitsInventory) {
 		return cluster.RecordRole{}, false
 	}
 	// A start in progress has already chosen its record. A change from the former holder would be
@@ -94,7 +94,7 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	// Before a start, every node is probed for the VM and reports any edit of its definition. An edit is
 	// therefore allowed even if some members have not yet confirmed that they do not run the VM.
 	seenRunning := s.Owner != 0 || s.UnmanagedOn != 0 || s.State == cluster.Failed
-	allReachable := !slices.ContainsFunc(s.MayRun, func(id cluster.NodeID) bool { return !m.node(id).takesPart() })
+	allReachable := !slices.ContainsFunc(s.MayRun, func(id cluster.NodeID) bool { return !m.node(id).isMember() })
 	// An edit would replace the holder, whose state may be newer.
 	editable := (len(s.MayRun) == 0 || !seenRunning && allReachable) && !m.holderMissing(name)
 	unwatched := m.awaitedHolder(name) != 0
@@ -118,7 +118,7 @@ func (m *Manager) RecordStatus(name string) *cluster.RecordStatus {
 	status := &cluster.RecordStatus{Generation: r.Version.Generation, Holder: m.holder(name), Problem: cmp.Or(r.Problem, m.whyUnwatched(name))}
 	for _, id := range m.nodeIDs() {
 		// A node whose cmand is down still votes, and can form the next quorum without this record.
-		if !r.Stored.Has(id) && (m.node(id).Online || m.node(id).takesPart()) {
+		if !r.Stored.Has(id) && (m.node(id).Online || m.node(id).isMember()) {
 			status.Behind = append(status.Behind, id)
 		}
 	}
@@ -128,12 +128,12 @@ func (m *Manager) RecordStatus(name string) *cluster.RecordStatus {
 // RecordNeeded reports whether a member that could receive the record of a VM lacks it.
 func (m *Manager) RecordNeeded(name string) bool {
 	status := m.RecordStatus(name)
-	return status != nil && slices.ContainsFunc(status.Behind, func(id cluster.NodeID) bool { return m.node(id).takesPart() })
+	return status != nil && slices.ContainsFunc(status.Behind, func(id cluster.NodeID) bool { return m.node(id).isMember() })
 }
 
 // RecordAvailable reports whether a member has stored the newest record of a VM.
 func (m *Manager) RecordAvailable(name string) bool {
-	return len(m.nodesAmong(m.VMRecords[name].Stored, (*node).takesPart)) > 0
+	return len(m.nodesAmong(m.VMRecords[name].Stored, (*node).isMember)) > 0
 }
 
 // RecordsMissingOn returns the records of configured VMs that a node has not stored, without payloads.
@@ -197,7 +197,7 @@ func (m *Manager) recordRestored(ev RecordRestored) {
 		reply.Result, reply.Problem = cluster.Failure, fmt.Sprintf("%s may be running; disable it first with 'clusvcadm -d %s'", name, name)
 	default:
 		m.nextGeneration(ev.Change)
-		m.record(cluster.Entry{Service: name, What: "restore", By: ev.By, Reason: "VM record " + ev.Copy})
+		m.addHistory(cluster.Entry{Service: name, What: "restore", By: ev.By, Reason: "VM record " + ev.Copy})
 	}
 	m.do(reply)
 }
@@ -205,7 +205,7 @@ func (m *Manager) recordRestored(ev RecordRestored) {
 // recordsReported notes which versions of the VM records a node has stored, and tells members to send the
 // records that other members lack.
 func (m *Manager) recordsReported(ev RecordsReported) {
-	if !m.node(ev.Node).takesPart() {
+	if !m.node(ev.Node).isMember() {
 		return
 	}
 	missing := slices.Clone(ev.Missing)
@@ -265,7 +265,7 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 // resendRecords tells a member other than requester to send each named record that some member lacks.
 func (m *Manager) resendRecords(names []string, requester cluster.NodeID) {
 	bySender := map[cluster.NodeID][]string{}
-	canSend := func(id cluster.NodeID) bool { return id != requester && m.node(id).takesPart() }
+	canSend := func(id cluster.NodeID) bool { return id != requester && m.node(id).isMember() }
 	for _, name := range names {
 		r := m.VMRecords[name]
 		senders := append(slices.Clone(r.Stored), r.Version.Holder) // the holder has the record at least in memory

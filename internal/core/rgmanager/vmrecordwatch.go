@@ -115,7 +115,7 @@ func (m *Manager) awaitedHolder(name string) cluster.NodeID {
 // holderMissing reports whether the record of a VM awaits a node that cannot look at it.
 func (m *Manager) holderMissing(name string) bool {
 	id := m.awaitedHolder(name)
-	return id != 0 && (!m.node(id).takesPart() || m.Unwatched[name].Wiped)
+	return id != 0 && (!m.node(id).isMember() || m.Unwatched[name].Wiped)
 }
 
 // whyUnwatched explains why the record of a VM awaits its holder. It returns "" if it does not.

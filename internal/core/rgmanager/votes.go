@@ -15,7 +15,7 @@ func (m *Manager) online() cluster.NodeIDs {
 
 // tally counts the votes of some nodes against the quorum of the current corosync membership.
 func (m *Manager) tally(c *conf.Config, nodes cluster.NodeIDs) conf.Tally {
-	return c.Tally(nodes, m.online(), m.ExpectedByHand)
+	return c.Tally(nodes, m.online(), m.ExpectedOverride)
 }
 
 // deviceChangeProblem returns why an update cannot add, remove or replace the quorum device, or "" if it
@@ -27,7 +27,7 @@ func (m *Manager) deviceChangeProblem(next *conf.Config) string {
 	if was, is := m.conf.Device().Kind, next.Device().Kind; was != "" && is != "" && was != is {
 		return fmt.Sprintf("Cannot replace the quorum %s in one update. Remove it first, and add the quorum %s in a second update.", was, is)
 	}
-	absent := m.nodesWhere(func(n *node) bool { return !n.takesPart() })
+	absent := m.nodesWhere(func(n *node) bool { return !n.isMember() })
 	if len(absent) > 0 {
 		return fmt.Sprintf("The quorum device can be added, changed or removed only while all nodes are members. Start cmand on %s first.", m.names(absent))
 	}
@@ -49,8 +49,8 @@ func (m *Manager) lowersQuorum(next *conf.Config) bool {
 
 // expected handles cman_tool expected.
 func (m *Manager) expected(ev Expected) {
-	m.ExpectedByHand = ev.Votes
+	m.ExpectedOverride = ev.Votes
 	m.Tracker.Override(m.quorumView())
 	m.note(0, "warning", "expected votes set to %d by %s", ev.Votes, ev.By)
-	m.record(cluster.Entry{What: "expected", By: ev.By, Reason: cluster.Plural(ev.Votes, "vote")})
+	m.addHistory(cluster.Entry{What: "expected", By: ev.By, Reason: cluster.Plural(ev.Votes, "vote")})
 }

@@ -24,15 +24,15 @@ func (m *Manager) selfFence(n *node) time.Duration {
 	return m.Timeouts().Watchdog + time.Duration(n.Watchdog)*time.Millisecond
 }
 
-// recallWatchdogs gives the absent nodes of a forming quorum their stored timeouts.
-func (m *Manager) recallWatchdogs() {
+// restoreWatchdogs gives the absent nodes of a forming quorum their stored timeouts.
+func (m *Manager) restoreWatchdogs() {
 	for _, id := range m.nodesWhere(func(n *node) bool { return n.Incarnation == 0 }) {
 		m.node(id).Watchdog = m.Watchdogs[id]
 	}
 }
 
-// recordWatchdogs brings the stored watchdog timeouts up to date, after a view or a node's report.
-func (m *Manager) recordWatchdogs() {
+// updateWatchdogs brings the stored watchdog timeouts up to date, after a view or a node's report.
+func (m *Manager) updateWatchdogs() {
 	if !m.Quorate {
 		return
 	}
@@ -43,9 +43,9 @@ func (m *Manager) recordWatchdogs() {
 		switch {
 		case n.runsDLM() || n.Shared.Report.State != "":
 			timeout = 0 // a watchdog releases no DLM locks
-		case n.takesPart() && timeout != 0 && (n.Watchdog == 0 || n.Watchdog > timeout):
+		case n.isMember() && timeout != 0 && (n.Watchdog == 0 || n.Watchdog > timeout):
 			timeout, weakened = n.Watchdog, weakened.With(id)
-		case n.answers():
+		case n.hasReported():
 			timeout = n.Watchdog
 		case n.down() && timeout != 0 && len(m.leftBehind(id)) > 0:
 			timeout = 0 // a cmand that leaves in order disarms the watchdog
@@ -74,7 +74,7 @@ func (m *Manager) admitStoredWatchdogs() {
 		if !m.Quorate || !m.Durable(n.WatchdogChanged) {
 			continue
 		}
-		if n.WatchdogChanged = (Revision{}); n.answers() {
+		if n.WatchdogChanged = (Revision{}); n.hasReported() {
 			m.nodeAvailable(id)
 		}
 	}

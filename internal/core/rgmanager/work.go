@@ -55,7 +55,7 @@ func (m *Manager) finishStep() {
 		m.stopRemoved()
 		m.dispatchQueue()
 		m.enforceDependencies()
-		m.useFreedRoom()
+		m.useFreedCapacity()
 		m.reconcileMoves()
 		if len(m.work) > 0 {
 			continue

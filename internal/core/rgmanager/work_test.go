@@ -9,14 +9,14 @@ import (
 // TestBeginEndsNoJob begins jobs of each kind where they end at once: no node is
 // there that could be asked, or could run the service. They end later in the step.
 func TestBeginEndsNoJob(t *testing.T) {
-	for _, k := range []kind{start, enable, enableByDomain, relocate, restart, migrate, stop, disable, recovery, leave, remove, look} {
+	for _, k := range []kind{start, enable, enableByDomain, relocate, restart, migrate, stop, disable, recovery, leave, remove, locateOnly} {
 		m, err := New(`<cluster name="c" config_version="1"><clusternodes><clusternode name="node1" nodeid="1"/><clusternode name="node2" nodeid="2"/></clusternodes><rm><vm name="a"/></rm></cluster>`)
 		if err != nil {
 			t.Fatal(err)
 		}
 		m.Quorate = true
-		m.move(1, down)
-		m.move(2, down)
+		m.setNodeState(1, down)
+		m.setNodeState(2, down)
 		s := m.Services["vm:a"]
 		if s.State = cluster.Stopped; k == migrate || k == recovery {
 			s.State, s.Owner, s.MayRun = cluster.Started, 1, cluster.NodeIDs{1, 2}
@@ -44,7 +44,7 @@ func TestFinishBeginsNoJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.Step(View{Quorate: true, Online: cluster.NodeIDs{1}, Members: []Member{{Node: 1}}})
-	m.Step(Probed{Op: m.stamped(Probe{Op: m.node(1).Probe, On: 1}).(Probe).Op, Node: 1})
+	m.Step(Probed{Op: m.withIncarnation(Probe{Op: m.node(1).Probe, On: 1}).(Probe).Op, Node: 1})
 	s := m.Services["vm:a"]
 	if s.Job == nil {
 		t.Fatal("vm:a is not being started")

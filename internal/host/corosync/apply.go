@@ -37,27 +37,27 @@ func (o Options) note(text string) {
 // failed lookup or MTU conflict and its consequence.
 func (c *Corosync) locate(ctx context.Context, s RingConfig) (at Addresses, failed map[string]error, trouble string) {
 	at, failed = locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
-	var said []string
+	var reported []string
 	if mtu, conflict := s.linkMTU(at); conflict != "" {
-		said = append(said, fmt.Sprintf("%s (using %d)", conflict, mtu))
+		reported = append(reported, fmt.Sprintf("%s (using %d)", conflict, mtu))
 	}
 	for _, n := range s.Nodes {
 		for link, name := range n.Addresses {
 			switch a, ok := at[name]; {
 			case failed[name] == nil:
 			case ok:
-				said = append(said, fmt.Sprintf("%v: using its last known address %v", failed[name], a))
+				reported = append(reported, fmt.Sprintf("%v: using its last known address %v", failed[name], a))
 			case link == 0:
-				said = append(said, fmt.Sprintf("%v: node %s is omitted from the corosync configuration until its name resolves", failed[name], n.Name))
+				reported = append(reported, fmt.Sprintf("%v: node %s is omitted from the corosync configuration until its name resolves", failed[name], n.Name))
 			default:
-				said = append(said, fmt.Sprintf("%v: the second link is disabled until the name resolves", failed[name]))
+				reported = append(reported, fmt.Sprintf("%v: the second link is disabled until the name resolves", failed[name]))
 			}
 		}
 	}
 	c.mu.Lock()
 	c.failed, c.known = failed, maps.Clone(at)
 	c.mu.Unlock()
-	return at, failed, strings.Join(said, "; ")
+	return at, failed, strings.Join(reported, "; ")
 }
 
 // addresses returns the last known address of each name.
@@ -242,7 +242,7 @@ func (s RingConfig) differs(v cluster.Tally) bool {
 			return true
 		}
 	}
-	expected := s.ExpectedByHand
+	expected := s.ExpectedOverride
 	if expected == 0 {
 		expected = s.ExpectedVotes
 	}

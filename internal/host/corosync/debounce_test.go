@@ -9,8 +9,8 @@ import (
 )
 
 func TestLasting(t *testing.T) {
-	const patience = 10 * time.Second
-	for name, tc := range map[string]struct{ said, want []quorumState }{
+	const timeout = 10 * time.Second
+	for name, tc := range map[string]struct{ reported, want []quorumState }{
 		"a loss that is taken back":          {[]quorumState{no(8), yes(8), no(8), yes(8)}, nil},
 		"a loss that lasts":                  {[]quorumState{no(8), {}, yes(8)}, []quorumState{no(8), yes(8)}},
 		"the next ring is quorate":           {[]quorumState{no(8), yes(12)}, []quorumState{yes(12)}},
@@ -22,15 +22,15 @@ func TestLasting(t *testing.T) {
 				in := make(chan quorumState)
 				go func() {
 					defer close(in)
-					for _, v := range tc.said {
+					for _, v := range tc.reported {
 						if v == (quorumState{}) {
-							time.Sleep(patience + time.Second)
+							time.Sleep(timeout + time.Second)
 							continue
 						}
 						in <- v
 					}
 				}()
-				debounceQuorumLoss(in, patience, func(v quorumState) { got = append(got, v) })
+				debounceQuorumLoss(in, timeout, func(v quorumState) { got = append(got, v) })
 				if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(quorumState{})); diff != "" {
 					t.Errorf("handed on (-want +got):\n%s", diff)
 				}

@@ -31,7 +31,7 @@ func (s RingConfig) hasDevice() bool { return s.Device != Device{} }
 // has set the expected votes to no more than the device's votes. The device would defeat that override:
 // votequorum expects at least the votes of the members plus the device, even if the device is dead.
 func (s RingConfig) deviceVotes() int {
-	if s.ExpectedByHand > 0 && s.ExpectedByHand <= s.Device.Votes {
+	if s.ExpectedOverride > 0 && s.ExpectedOverride <= s.Device.Votes {
 		return 0
 	}
 	return s.Device.Votes
@@ -69,12 +69,12 @@ func (b *sections) netDevice(n NetDevice) {
 // restoreExpected reapplies the override from "cman_tool expected" after a reload. With a quorum device,
 // corosync.conf cannot hold the override: votequorum disables the device if expected_votes is that low.
 func (c *Corosync) restoreExpected(ctx context.Context, s RingConfig) error {
-	if !s.hasDevice() || s.ExpectedByHand == 0 {
+	if !s.hasDevice() || s.ExpectedOverride == 0 {
 		return nil
 	}
 	v, err := answer(ctx, c, func() (cluster.Tally, error) { return votes(s.Local, nil) })
 	if err != nil {
 		return err
 	}
-	return c.SetExpected(ctx, max(s.ExpectedByHand, v.Total))
+	return c.SetExpected(ctx, max(s.ExpectedOverride, v.Total))
 }

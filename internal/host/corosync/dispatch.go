@@ -85,11 +85,11 @@ func (c *Corosync) dispatch(wake int32) error {
 		{Fd: wake, Events: wanted},
 	}
 	for {
-		patience := -1
+		timeout := -1
 		if c.seq.waiting() {
-			patience = int(c.quorumTimeout().Milliseconds())
+			timeout = int(c.quorumTimeout().Milliseconds())
 		}
-		n, err := unix.Poll(fds, patience)
+		n, err := unix.Poll(fds, timeout)
 		switch {
 		case err == unix.EINTR:
 			continue

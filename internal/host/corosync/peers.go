@@ -19,22 +19,22 @@ func (e *SplitRingError) Error() string {
 }
 
 // Peers lists the other nodes that are in this node's membership (`inRing`), and those that are reachable in
-// both directions (`heard`). A node is reachable if a link is up and a packet arrives within
+// both directions (`reachable`). A node is reachable if a link is up and a packet arrives within
 // timing.Timeouts.Probe. Both ends of a one-way link therefore see the same fault, whichever of them corosync
 // excludes. Transports other than knet do not report reachability, so with those transports the two lists are
 // equal.
-func (c *Corosync) Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, err error) {
+func (c *Corosync) Peers(ctx context.Context) (inRing, reachable cluster.NodeIDs, err error) {
 	set := c.ringConfig()
-	look := func() ([]peerStatus, error) {
+	poll := func() ([]peerStatus, error) {
 		return answer(ctx, c, func() ([]peerStatus, error) { return peerStatuses(set.Nodes) })
 	}
-	before, err := look()
+	before, err := poll()
 	if err == nil {
 		err = wait.Sleep(ctx, set.timeouts().Probe)
 	}
 	var now []peerStatus
 	if err == nil {
-		now, err = look()
+		now, err = poll()
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot read the node states from corosync: %w", err)
@@ -48,8 +48,8 @@ func (c *Corosync) Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, er
 		}
 		twoWay := now[i].reached && now[i].packets != before[i].packets
 		if twoWay || set.transport() != "knet" && now[i].joined {
-			heard = heard.With(n.ID)
+			reachable = reachable.With(n.ID)
 		}
 	}
-	return inRing, heard, nil
+	return inRing, reachable, nil
 }

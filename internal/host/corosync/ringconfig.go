@@ -17,10 +17,10 @@ type RingConfig struct {
 	Local cluster.NodeID
 	Nodes []Node // in file order
 
-	TwoNode        bool
-	ExpectedVotes  int // 0 means the sum of the nodes' votes
-	ExpectedByHand int // override of ExpectedVotes by cman_tool expected; 0 if unset; ignored with TwoNode
-	Device         Device
+	TwoNode          bool
+	ExpectedVotes    int // 0 means the sum of the nodes' votes
+	ExpectedOverride int `json:"ExpectedByHand"` // override of ExpectedVotes by cman_tool expected; 0 if unset; ignored with TwoNode
+	Device           Device
 
 	// Transport is <cman transport>. corosync 3 supports encryption and a second link only with knet, so
 	// knet is always used if SecAuth is on or a node has a second address. Otherwise udp, udpb and udpu

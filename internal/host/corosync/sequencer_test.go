@@ -36,18 +36,20 @@ func (g groupChange) lost(reason cluster.Reason, ps ...process) groupChange {
 func yes(seq uint64) quorumState { return quorumState{ring(seq), true} }
 func no(seq uint64) quorumState  { return quorumState{ring(seq), false} }
 
-// told is a verdict's frame from node.
-func told(node cluster.NodeID, v quorumState) frame { return frame{p(node), v.header().bytes()} }
+// verdictFrame is a verdict's frame from node.
+func verdictFrame(node cluster.NodeID, v quorumState) frame {
+	return frame{p(node), v.header().bytes()}
+}
 
 // piece is part i of n of message number, with one byte of text.
 func piece(node cluster.NodeID, number uint64, i, n uint32, text string) frame {
 	return frame{p(node), append(header{kind: partFrame, index: i, count: n, number: number}.bytes(), text...)}
 }
 
-func word(node cluster.NodeID, text string) frame { return piece(node, 0, 0, 1, text) }
+func textFrame(node cluster.NodeID, text string) frame { return piece(node, 0, 0, 1, text) }
 
-// hear feeds a sequencer of node 1 and returns what comes out, one line each.
-func hear(events ...any) (lines []string) {
+// deliver feeds a sequencer of node 1 and returns what comes out, one line each.
+func deliver(events ...any) (lines []string) {
 	s := &sequencer{
 		local:     p(1),
 		out:       func(d cluster.Delivery) { lines = append(lines, describe(d)) },
@@ -97,7 +99,7 @@ func TestSequencer(t *testing.T) {
 		want   []string
 	}{
 		"nothing is delivered before the first verdict": {
-			[]any{in(p(1)), online(8, 1), word(1, "a")},
+			[]any{in(p(1)), online(8, 1), textFrame(1, "a")},
 			[]string{"waiting"},
 		},
 		"a verdict of no ring or an earlier one does not count": {
@@ -105,11 +107,11 @@ func TestSequencer(t *testing.T) {
 			[]string{"waiting"},
 		},
 		"a verdict may come before or after its ring": {
-			pair(word(2, "a"), up(p(1)).lost(cluster.NodeDown, p(2)), online(12, 1), word(1, "b"), no(12)),
+			pair(textFrame(2, "a"), up(p(1)).lost(cluster.NodeDown, p(2)), online(12, 1), textFrame(1, "b"), no(12)),
 			[]string{pairView, "2: a", "view 1.c online [1] members [1], 2 node down", "1: b"},
 		},
 		"what follows a ring waits for its verdict": {
-			pair(online(12, 1, 2, 3), in(p(1), p(2), p(3)), word(3, "a")),
+			pair(online(12, 1, 2, 3), in(p(1), p(2), p(3)), textFrame(3, "a")),
 			[]string{pairView, "waiting"},
 		},
 		"joins and departures within the ring are views at once": {
@@ -142,25 +144,25 @@ func TestSequencer(t *testing.T) {
 			[]string{pairView, "view 1.c online [1 2 3] members [1 2], quorate"},
 		},
 		"a new verdict of the same ring counts from its frame on": {
-			pair(online(12, 1, 2), yes(12), no(12), word(2, "before"), told(2, no(12)), told(1, no(12)), word(2, "after")),
+			pair(online(12, 1, 2), yes(12), no(12), textFrame(2, "before"), verdictFrame(2, no(12)), verdictFrame(1, no(12)), textFrame(2, "after")),
 			[]string{pairView, "view 1.c online [1 2] members [1 2], quorate", "tell 1.c false", "2: before",
 				"view 1.c online [1 2] members [1 2]", "2: after"},
 		},
 		"two verdicts of one ring: the first belongs to it, the second is told": {
-			pair(no(12), yes(12), online(12, 1, 2), told(1, yes(12))),
+			pair(no(12), yes(12), online(12, 1, 2), verdictFrame(1, yes(12))),
 			[]string{pairView, "view 1.c online [1 2] members [1 2]", "tell 1.c true",
 				"view 1.c online [1 2] members [1 2], quorate"},
 		},
 		"a frame of another ring is late": {
-			pair(online(12, 1, 2), yes(12), told(2, no(8))),
+			pair(online(12, 1, 2), yes(12), verdictFrame(2, no(8))),
 			[]string{pairView, "view 1.c online [1 2] members [1 2], quorate"},
 		},
 		"a newcomer repeats the first verdict that it hears": {
-			pair(told(2, yes(8)), told(2, yes(8))),
+			pair(verdictFrame(2, yes(8)), verdictFrame(2, yes(8))),
 			[]string{pairView, "view 1.8 online [1 2] members [1 2], quorate"},
 		},
 		"parts become a message": {
-			pair(piece(2, 7, 0, 2, "a"), word(1, "between"), piece(2, 7, 1, 2, "b")),
+			pair(piece(2, 7, 0, 2, "a"), textFrame(1, "between"), piece(2, 7, 1, 2, "b")),
 			[]string{pairView, "1: between", "2: ab"},
 		},
 		"senders may mix their parts": {
@@ -173,7 +175,7 @@ func TestSequencer(t *testing.T) {
 			[]string{pairView, "view 1.8 online [1 2] members [1 2 3] joined [3], quorate", "sent 7 false", "1: abc", "sent 7 true"},
 		},
 		"a verdict's view cuts nothing": {
-			pair(online(12, 1, 2), yes(12), piece(2, 7, 0, 2, "a"), told(2, no(12)), piece(2, 7, 1, 2, "b")),
+			pair(online(12, 1, 2), yes(12), piece(2, 7, 0, 2, "a"), verdictFrame(2, no(12)), piece(2, 7, 1, 2, "b")),
 			[]string{pairView, "view 1.c online [1 2] members [1 2], quorate", "view 1.c online [1 2] members [1 2]", "2: ab"},
 		},
 		"a message given up by its sender makes room for the next": {
@@ -188,7 +190,7 @@ func TestSequencer(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if d := cmp.Diff(tc.want, hear(tc.events...)); d != "" {
+			if d := cmp.Diff(tc.want, deliver(tc.events...)); d != "" {
 				t.Errorf("(-want +got):\n%s", d)
 			}
 		})
@@ -197,8 +199,8 @@ func TestSequencer(t *testing.T) {
 
 // However the verdicts fall between the events, all nodes deliver the same.
 func TestVerdictsMayComeAtAnyTime(t *testing.T) {
-	events := pair(word(2, "a"), up(p(1), p(2), p(3)), online(12, 1, 2, 3), piece(2, 1, 0, 2, "x"),
-		up(p(1), p(2)).lost(cluster.NodeDown, p(3)), online(16, 1, 2), word(1, "b"))[1:]
+	events := pair(textFrame(2, "a"), up(p(1), p(2), p(3)), online(12, 1, 2, 3), piece(2, 1, 0, 2, "x"),
+		up(p(1), p(2)).lost(cluster.NodeDown, p(3)), online(16, 1, 2), textFrame(1, "b"))[1:]
 	var first []string
 	for early := range len(events) + 1 {
 		for late := early; late <= len(events); late++ {
@@ -217,7 +219,7 @@ func TestVerdictsMayComeAtAnyTime(t *testing.T) {
 					all = append(all, events[i])
 				}
 			}
-			got := hear(all...)
+			got := deliver(all...)
 			if first == nil {
 				first = got
 			}
@@ -240,7 +242,7 @@ func FuzzFrame(f *testing.F) {
 			return
 		}
 		if h.index < 1<<8 && h.count < 1<<8 { // more would only take memory
-			hear(pair(frame{p(2), data}, frame{p(2), data})...)
+			deliver(pair(frame{p(2), data}, frame{p(2), data})...)
 		}
 		if again, rest, ok := parse(append(h.bytes(), body...)); !ok || again != h || !bytes.Equal(rest, body) {
 			t.Errorf("parse(bytes(%+v)) = %+v, %t", h, again, ok)

@@ -67,6 +67,6 @@ func (c *Corosync) watchSilence(ctx context.Context) {
 // ReachedRecently reports, like Reaches, whether a node is in the membership and whether packets arrive from
 // it. It also counts the time without packets before the call, so it returns immediately if the node has
 // already sent nothing for four knet ping intervals (timing.Timeouts.Probe).
-func (c *Corosync) ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
+func (c *Corosync) ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, received bool, err error) {
 	return c.reaches(ctx, node, true)
 }

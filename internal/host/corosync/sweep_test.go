@@ -116,7 +116,7 @@ func TestChannelFaults(t *testing.T) {
 	for fact, tc := range map[string]struct {
 		fault string
 		order order
-		words string // of the error
+		text  string // of the error
 		lost  string // how the channel ends
 		again bool   // the same works when the fault is over
 	}{
@@ -163,8 +163,8 @@ func TestChannelFaults(t *testing.T) {
 			}
 			c.order(tc.order)
 			r := c.end()
-			if (tc.words == "") != (r.Err == "") || !strings.Contains(r.Err, tc.words) {
-				t.Errorf("error %q; want %q", r.Err, tc.words)
+			if (tc.text == "") != (r.Err == "") || !strings.Contains(r.Err, tc.text) {
+				t.Errorf("error %q; want %q", r.Err, tc.text)
 			}
 			if tc.again {
 				fault("")
@@ -202,7 +202,7 @@ func TestNoCorosync(t *testing.T) {
 		return file
 	}
 	for fact, tc := range map[string]struct {
-		program, words string
+		program, text string
 	}{
 		"there is none":               {filepath.Join(dir, "none"), "cannot start corosync: "},
 		"it is no program":            {"/etc/passwd", "cannot start corosync: "},
@@ -215,8 +215,8 @@ func TestNoCorosync(t *testing.T) {
 		h.adjust = func(o *Options) { o.Corosync = tc.program }
 		c := h.tryStart(s, time.Second)
 		r := c.end()
-		if !strings.Contains(r.Err, tc.words) || r.Goroutines > 0 || r.Files > 0 {
-			t.Errorf("%s: %+v; want %q, and nothing left", fact, r, tc.words)
+		if !strings.Contains(r.Err, tc.text) || r.Goroutines > 0 || r.Files > 0 {
+			t.Errorf("%s: %+v; want %q, and nothing left", fact, r, tc.text)
 		}
 		c.kill()
 	}
@@ -233,11 +233,11 @@ func TestFilesThatCannotBeWritten(t *testing.T) {
 	readOnly := func(dir string) {
 		h.run("sh", "-c", "mkdir -p "+dir+" && mount --bind "+dir+" "+dir+" && mount -o remount,bind,ro "+dir)
 	}
-	fails := func(fact, words string) {
+	fails := func(fact, text string) {
 		t.Helper()
 		c := h.tryStart(s, 10*time.Second)
-		if r := c.end(); !strings.HasPrefix(r.Err, "cannot ") || !strings.Contains(r.Err, words) || r.Goroutines > 0 || r.Files > 0 {
-			t.Errorf("%s: %+v; want an error with %q", fact, r, words)
+		if r := c.end(); !strings.HasPrefix(r.Err, "cannot ") || !strings.Contains(r.Err, text) || r.Goroutines > 0 || r.Files > 0 {
+			t.Errorf("%s: %+v; want an error with %q", fact, r, text)
 		}
 		c.kill()
 	}
@@ -302,7 +302,7 @@ func TestReloadFaults(t *testing.T) {
 	c := h.start(s)
 	c.view(1)
 	s.Local = 1
-	for i, tc := range []struct{ script, words string }{
+	for i, tc := range []struct{ script, text string }{
 		{"echo not now; exit 7", "cannot reload corosync: exit status 7: not now"},
 		{"kill -9 $$", "cannot reload corosync: signal: killed"},
 		{"exec sleep 1234", "cannot reload corosync: corosync did not respond in time"}, // the last: it is tried again at once, and then delays the next caller
@@ -313,8 +313,8 @@ func TestReloadFaults(t *testing.T) {
 		next := s
 		next.Token = time.Duration(i+2) * time.Second
 		c.order(order{Reload: &next, Within: 2 * time.Second})
-		if r := c.end(); !strings.Contains(r.Err, tc.words) {
-			t.Errorf("Reload = %q; want %q", r.Err, tc.words)
+		if r := c.end(); !strings.Contains(r.Err, tc.text) {
+			t.Errorf("Reload = %q; want %q", r.Err, tc.text)
 		}
 	}
 	if err := os.Remove(tool); err != nil {

@@ -10,29 +10,29 @@ import (
 
 // Members with different verdicts from votequorum must deliver the same views and messages.
 func TestMembersAgreeOnTheVerdict(t *testing.T) {
-	var heard [2][]string
+	var received [2][]string
 	for i, own := range []func(uint64) quorumState{yes, no} {
 		announced := 0
 		var quorate []bool
 		s := &sequencer{local: p(1), announce: func(quorumState) bool { announced++; return true }, out: func(d cluster.Delivery) {
-			if heard[i] = append(heard[i], describe(d)); d.View != nil {
+			if received[i] = append(received[i], describe(d)); d.View != nil {
 				quorate = append(quorate, d.View.Quorate)
 			}
 		}}
 		for _, seq := range []uint64{4, 8, 12} {
 			s.quorum(own(seq))
 		}
-		for _, ev := range []any{in(p(1), p(2)), online(4, 1, 2), word(2, "early"), told(2, yes(4)),
+		for _, ev := range []any{in(p(1), p(2)), online(4, 1, 2), textFrame(2, "early"), verdictFrame(2, yes(4)),
 			online(8, 1, 2), // ends before any verdict arrives
-			online(12, 1, 2), told(1, yes(8)), told(2, no(12))} {
+			online(12, 1, 2), verdictFrame(1, yes(8)), verdictFrame(2, no(12))} {
 			s.event(ev)
 		}
 		if s.waiting() || announced != 3 || !slices.Equal(slices.Compact(quorate), []bool{true, false}) {
-			t.Errorf("member %d announced %d verdicts and delivered %q", i, announced, heard[i])
+			t.Errorf("member %d announced %d verdicts and delivered %q", i, announced, received[i])
 		}
 	}
-	if !slices.Equal(heard[0], heard[1]) {
-		t.Errorf("the members delivered\n%q\n%q", heard[0], heard[1])
+	if !slices.Equal(received[0], received[1]) {
+		t.Errorf("the members delivered\n%q\n%q", received[0], received[1])
 	}
 }
 

@@ -33,7 +33,7 @@ func (c *Corosync) Votes(ctx context.Context) (cluster.Tally, error) {
 }
 
 // SetExpected sets the expected votes, from which quorum is calculated, on all members. The value lasts
-// until corosync reloads its configuration, unless it is also set in [RingConfig.ExpectedByHand]. SetExpected
+// until corosync reloads its configuration, unless it is also set in [RingConfig.ExpectedOverride]. SetExpected
 // returns syscall.EINVAL if votequorum rejects n because the members would have too few votes for quorum.
 func (c *Corosync) SetExpected(ctx context.Context, n int) error {
 	err := error(syscall.EINVAL)
@@ -76,14 +76,14 @@ func (c *Corosync) Kill(ctx context.Context, node cluster.NodeID) error {
 }
 
 // Reaches reports whether a node is in this node's membership (`inRing`) and whether the node is reachable
-// (`heard`). A node is reachable if a packet arrives from it on any link within four knet ping intervals
+// (`received`). A node is reachable if a packet arrives from it on any link within four knet ping intervals
 // (timing.Timeouts.Probe), so the call takes that long for an unreachable node. With transports other than
 // knet, the two results are equal. Both are false for a node that is not configured.
-func (c *Corosync) Reaches(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
+func (c *Corosync) Reaches(ctx context.Context, node cluster.NodeID) (inRing, received bool, err error) {
 	return c.reaches(ctx, node, false)
 }
 
-func (c *Corosync) reaches(ctx context.Context, node cluster.NodeID, countPast bool) (inRing, heard bool, err error) {
+func (c *Corosync) reaches(ctx context.Context, node cluster.NodeID, countPast bool) (inRing, received bool, err error) {
 	set := c.ringConfig()
 	at := slices.IndexFunc(set.Nodes, func(n Node) bool { return n.ID == node })
 	if at < 0 {

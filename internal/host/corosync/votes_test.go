@@ -162,9 +162,9 @@ func TestForcedOutlivesReload(t *testing.T) {
 		ring[0].until("reload", func(r report) bool { return r.Done })
 		counts(t, what, s, before, ring[0])
 	}
-	s.ExpectedByHand = 1
+	s.ExpectedOverride = 1
 	again("a reload with the override", 1)
-	s.ExpectedByHand = 0
+	s.ExpectedOverride = 0
 	again("a reload without it", 0)
 	s.ExpectedVotes = 3
 	again("a reload with a lower expected_votes", 0)

@@ -127,7 +127,7 @@ func (b *sections) link(s RingConfig, link int, six bool) {
 func (b *sections) quorum(s RingConfig, whole bool) {
 	b.line("quorum {")
 	b.line("\tprovider: corosync_votequorum")
-	switch expected := cmp.Or(s.ExpectedByHand, s.ExpectedVotes); {
+	switch expected := cmp.Or(s.ExpectedOverride, s.ExpectedVotes); {
 	case s.hasDevice():
 		b.line("\texpected_votes: %d", max(s.ExpectedVotes, s.votes()+s.Device.Votes))
 		b.device(s.Device, s.deviceVotes())

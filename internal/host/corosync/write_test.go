@@ -109,8 +109,8 @@ func TestCorosyncConfLines(t *testing.T) {
 	}{
 		"three nodes leave consensus to corosync":     {func(*RingConfig) {}, "wait_for_all: 0\n}", "consensus"},
 		"expected_votes is written":                   {func(s *RingConfig) { s.ExpectedVotes = 5 }, "\texpected_votes: 5\n", "two_node"},
-		"forced votes go before expected_votes":       {func(s *RingConfig) { s.ExpectedVotes, s.ExpectedByHand = 5, 1 }, "\texpected_votes: 1\n", "expected_votes: 5"},
-		"two_node goes before forced votes":           {func(s *RingConfig) { s.Nodes, s.TwoNode, s.ExpectedByHand = s.Nodes[:2], true, 1 }, "\ttwo_node: 1\n", "expected_votes"},
+		"forced votes go before expected_votes":       {func(s *RingConfig) { s.ExpectedVotes, s.ExpectedOverride = 5, 1 }, "\texpected_votes: 1\n", "expected_votes: 5"},
+		"two_node goes before forced votes":           {func(s *RingConfig) { s.Nodes, s.TwoNode, s.ExpectedOverride = s.Nodes[:2], true, 1 }, "\ttwo_node: 1\n", "expected_votes"},
 		"one link is never given up before the token": {func(s *RingConfig) { s.Token = 3 * time.Second }, "knet_ping_interval: 200\n\t\tknet_ping_timeout: 3000\n", "link_mode"},
 		"pings have a least time":                     {func(s *RingConfig) { s.Token = 500 * time.Millisecond }, "knet_ping_interval: 200\n\t\tknet_ping_timeout: 500\n", "knet_ping_interval: 20\n"},
 		"a short token has no room for ten":           {func(s *RingConfig) { s.Token = 300 * time.Millisecond }, "token: 300\n", "token_retransmits"},

@@ -42,8 +42,8 @@ func (e *AgentError) Error() string {
 
 func (e *AgentError) Unwrap() error { return e.Cause }
 
-// folders returns the search path for agents, in the format of $PATH.
-func (f *Fencer) folders() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/usr/sbin:/sbin") }
+// searchPath returns the search path for agents, in the format of $PATH.
+func (f *Fencer) searchPath() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/usr/sbin:/sbin") }
 
 // run runs the fence agent of the device line l once. The timeout is agent_timeout (two minutes if that is 0)
 // plus the agent's own delays. The agent's standard output goes to `out`, unless `out` is nil.
@@ -52,7 +52,7 @@ func (f *Fencer) folders() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/u
 // fencedevice. The other run may hang, so this wait is limited to the same timeout. After that,
 // the agent runs anyway.
 func (f *Fencer) run(ctx context.Context, l line, cfg *conf.Config, out io.Writer) error {
-	path, err := find(l.agent, f.folders())
+	path, err := find(l.agent, f.searchPath())
 	if err == nil {
 		l, err = f.withKey(cfg, l)
 	}
@@ -86,7 +86,7 @@ func (f *Fencer) turn(ctx context.Context, key any) (done func()) {
 func (f *Fencer) execute(ctx context.Context, path string, args []string, input string, hide []string, out io.Writer) error {
 	cmd, stderr := exec.Command(path, args...), proc.Head(64<<10)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), out, stderr
-	cmd.Env = append(os.Environ(), "PATH="+f.folders())
+	cmd.Env = append(os.Environ(), "PATH="+f.searchPath())
 	cmd.WaitDelay = 3 * time.Second
 	err := proc.Run(ctx, cmd)
 	if err == nil {
@@ -108,7 +108,7 @@ var agentNoise = regexp.MustCompile(`(?m)^.*: (Deprecation|Syntax)Warning: .*\n(
 
 // find returns the path of an agent. It searches the $PATH-style list folders, unless agent is an absolute
 // path.
-func find(agent, folders string) (string, error) {
+func find(agent, dirs string) (string, error) {
 	if filepath.IsAbs(agent) {
 		path, err := exec.LookPath(agent)
 		if err != nil {
@@ -119,7 +119,7 @@ func find(agent, folders string) (string, error) {
 	if strings.Contains(agent, "/") {
 		return "", fmt.Errorf("%w: the agent must be a program name or an absolute path", ErrNotInstalled)
 	}
-	for _, dir := range filepath.SplitList(folders) {
+	for _, dir := range filepath.SplitList(dirs) {
 		if !filepath.IsAbs(dir) {
 			continue
 		}
@@ -127,7 +127,7 @@ func find(agent, folders string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%w in %s", ErrNotInstalled, folders)
+	return "", fmt.Errorf("%w in %s", ErrNotInstalled, dirs)
 }
 
 // tail shortens text to its last n bytes, including a leading "...".
@@ -145,7 +145,7 @@ var notAgents = []string{"fence_ack_manual", "fence_check", "fence_node", "fence
 // Installed returns the sorted names of the fence agents on this host.
 func (f *Fencer) Installed() []string {
 	var names []string
-	for _, dir := range filepath.SplitList(f.folders()) {
+	for _, dir := range filepath.SplitList(f.searchPath()) {
 		if !filepath.IsAbs(dir) {
 			continue
 		}

@@ -74,7 +74,7 @@ type report struct {
 	found []Finding
 }
 
-func (r *report) say(severity conf.Severity, node, method, device, format string, args ...any) {
+func (r *report) add(severity conf.Severity, node, method, device, format string, args ...any) {
 	r.found = append(r.found, Finding{Severity: severity, Node: node, Method: method, Device: device, Message: fmt.Sprintf(format, args...)})
 }
 
@@ -142,33 +142,33 @@ func (r *report) names(fd conf.FenceDevice, m *Metadata, sets [][]conf.Attr) {
 	}
 	agent := line{agent: fd.Agent}.name()
 	if renamed = once(renamed); len(renamed) > 0 {
-		r.say(conf.Advice, "", "", fd.Name, "fencedevice %q: old parameter names are translated for %s: %s", fd.Name, agent, strings.Join(renamed, ", "))
+		r.add(conf.Advice, "", "", fd.Name, "fencedevice %q: old parameter names are translated for %s: %s", fd.Name, agent, strings.Join(renamed, ", "))
 	}
 	for _, key := range once(unknown) {
-		r.say(conf.Warning, "", "", fd.Name, "fencedevice %q: %s ignores unknown attribute %s", fd.Name, agent, key)
+		r.add(conf.Warning, "", "", fd.Name, "fencedevice %q: %s ignores unknown attribute %s", fd.Name, agent, key)
 	}
 }
 
 // habits warns about invalid attribute values, about agent behavior that has changed since RHEL 5 and 6,
 // and about settings that can make a real fencing operation fail.
 func (r *report) habits(fd conf.FenceDevice, runs []line) {
-	said := map[string]bool{}
-	say := func(format string, args ...any) {
-		if text := fmt.Sprintf(format, args...); !said[text] {
-			said[text] = true
-			r.say(conf.Warning, "", "", fd.Name, "fencedevice %q: %s", fd.Name, text)
+	reported := map[string]bool{}
+	add := func(format string, args ...any) {
+		if text := fmt.Sprintf(format, args...); !reported[text] {
+			reported[text] = true
+			r.add(conf.Warning, "", "", fd.Name, "fencedevice %q: %s", fd.Name, text)
 		}
 	}
 	for _, l := range runs {
 		for _, problem := range l.mismatches() {
-			say("%s", problem)
+			add("%s", problem)
 		}
 		_, decided := l.value("ssl_secure", "ssl_insecure")
 		if l.isOn("ssl") && l.meta.parameter("ssl_insecure") != nil && !decided {
-			say(`%s rejects self-signed certificates, unlike on RHEL 5 and 6; set ssl_insecure="1" to accept them, or ssl_secure="1" to require verification`, l.name())
+			add(`%s rejects self-signed certificates, unlike on RHEL 5 and 6; set ssl_insecure="1" to accept them, or ssl_secure="1" to require verification`, l.name())
 		}
 		if method, _ := l.value("method"); strings.EqualFold(method, "cycle") && l.meta.parameter("method") != nil {
-			say(`method "cycle" reports success before the node is off, and fails if it is already off; use "onoff" if the device supports it`)
+			add(`method "cycle" reports success before the node is off, and fails if it is already off; use "onoff" if the device supports it`)
 		}
 	}
 }
@@ -190,28 +190,28 @@ func (r *report) method(n *conf.Node, m conf.FenceMethod) {
 	if len(lines) < len(m.Devices) {
 		return
 	}
-	say := func(severity conf.Severity, device, format string, args ...any) {
-		r.say(severity, n.Name, m.Name, device, "method %q of clusternode %q: "+format, append([]any{m.Name, n.Name}, args...)...)
+	add := func(severity conf.Severity, device, format string, args ...any) {
+		r.add(severity, n.Name, m.Name, device, "method %q of clusternode %q: "+format, append([]any{m.Name, n.Name}, args...)...)
 	}
 	for i, d := range m.Devices {
 		l := lines[i]
 		switch {
 		case l.is(watchdog) && r.cfg.TwoNode:
-			say(conf.Error, l.device, "%s cannot work with two_node, because an isolated node keeps quorum and never resets itself", watchdog)
+			add(conf.Error, l.device, "%s cannot work with two_node, because an isolated node keeps quorum and never resets itself", watchdog)
 		case l.is(watchdog) && len(lines) > 1:
-			say(conf.Warning, l.device, "%s must be the only device in its method, or the method fails", watchdog)
+			add(conf.Warning, l.device, "%s must be the only device in its method, or the method fails", watchdog)
 		}
 		own := line{attrs: (*Metadata)(nil).translate(d.Attrs), meta: l.meta}
 		if _, given := own.value("action"); given && own.action() != l.action() {
-			say(conf.Warning, l.device, "device %q has action %q, but action %q of its fencedevice overrides it", l.device, own.action(), l.action())
+			add(conf.Warning, l.device, "device %q has action %q, but action %q of its fencedevice overrides it", l.device, own.action(), l.action())
 		}
 	}
 	if i, err := noFencing(lines); err != nil {
-		say(conf.Warning, lines[i].device, "device %q will fail: %v", lines[i].device, err)
+		add(conf.Warning, lines[i].device, "device %q will fail: %v", lines[i].device, err)
 		return
 	}
 	if supplies, dark := everDark(lines); supplies > 1 && !dark {
-		say(conf.Warning, "", "the %d power supplies are never off at the same time; turn all off before turning any on (off, off, on, on)", supplies)
+		add(conf.Warning, "", "the %d power supplies are never off at the same time; turn all off before turning any on (off, off, on, on)", supplies)
 	}
 }
 
@@ -257,11 +257,11 @@ func (r *report) unfence(n *conf.Node) {
 	for _, l := range r.lines(n, n.Unfence) {
 		switch {
 		case l.program() != nil:
-			r.say(conf.Warning, n.Name, "", l.device, "unfence of clusternode %q: %s does not support unfencing; remove the device", n.Name, l.agent)
+			r.add(conf.Warning, n.Name, "", l.device, "unfence of clusternode %q: %s does not support unfencing; remove the device", n.Name, l.agent)
 		case l.action() != "on":
-			r.say(conf.Warning, n.Name, "", l.device, "unfence of clusternode %q: device %q has action %q; set action=\"on\"", n.Name, l.device, l.action())
+			r.add(conf.Warning, n.Name, "", l.device, "unfence of clusternode %q: device %q has action %q; set action=\"on\"", n.Name, l.device, l.action())
 		case l.meta != nil && !l.meta.Fabric():
-			r.say(conf.Warning, n.Name, "", l.device, "unfence of clusternode %q: %s is a power agent, but listing device %q in <unfence> makes it count as fabric fencing; remove it from <unfence>", n.Name, l.agent, l.device)
+			r.add(conf.Warning, n.Name, "", l.device, "unfence of clusternode %q: %s is a power agent, but listing device %q in <unfence> makes it count as fabric fencing; remove it from <unfence>", n.Name, l.agent, l.device)
 		}
 	}
 }
@@ -274,7 +274,7 @@ var beside = []string{"action", "option", "agent", "nodename", "delay", "usernam
 // is skipped if its agent may select the victim by node name, because all nodes can then use the same
 // attributes.
 func (r *report) samePlug() {
-	owner, said := map[string]string{}, map[string]bool{}
+	owner, reported := map[string]string{}, map[string]bool{}
 	for i := range r.cfg.Nodes {
 		n := &r.cfg.Nodes[i]
 		for _, l := range r.uses(n) {
@@ -295,13 +295,13 @@ func (r *report) samePlug() {
 			switch other, taken := owner[key]; {
 			case !taken:
 				owner[key] = n.Name
-			case other != n.Name && !said[other+"\x00"+n.Name]:
-				said[other+"\x00"+n.Name] = true
+			case other != n.Name && !reported[other+"\x00"+n.Name]:
+				reported[other+"\x00"+n.Name] = true
 				where := "address"
 				if plug != "" {
 					where = fmt.Sprintf("plug %q", plug)
 				}
-				r.say(conf.Warning, n.Name, "", l.device, "clusternodes %q and %q are fenced through the same %s (see device %q); each node needs its own", other, n.Name, where, l.device)
+				r.add(conf.Warning, n.Name, "", l.device, "clusternodes %q and %q are fenced through the same %s (see device %q); each node needs its own", other, n.Name, where, l.device)
 			}
 		}
 	}
@@ -331,7 +331,7 @@ func (r *report) race() {
 	}
 	if delays[0] == delays[1] {
 		one := r.cfg.Nodes[0].Name
-		r.say(conf.Advice, one, "", "", `if the cluster network fails, the two nodes may fence each other (fence race); set delay="15" on the <device> of the node that should survive, such as %q`, one)
+		r.add(conf.Advice, one, "", "", `if the cluster network fails, the two nodes may fence each other (fence race); set delay="15" on the <device> of the node that should survive, such as %q`, one)
 	}
 }
 
@@ -357,9 +357,9 @@ func (r *report) fabric() {
 			switch {
 			case names(n.Unfence, fd.Name):
 			case on.OnTarget:
-				r.say(conf.Error, n.Name, "", fd.Name, "clusternode %q has no <unfence> with device %q, so it never registers and fencing has no effect; add one with action=\"on\"", n.Name, fd.Name)
+				r.add(conf.Error, n.Name, "", fd.Name, "clusternode %q has no <unfence> with device %q, so it never registers and fencing has no effect; add one with action=\"on\"", n.Name, fd.Name)
 			case fences(n, fd.Name) && (on.Automatic || some):
-				r.say(conf.Warning, n.Name, "", fd.Name, "clusternode %q has no <unfence> with device %q, so it cannot regain storage access after fencing; add one with action=\"on\"", n.Name, fd.Name)
+				r.add(conf.Warning, n.Name, "", fd.Name, "clusternode %q has no <unfence> with device %q, so it cannot regain storage access after fencing; add one with action=\"on\"", n.Name, fd.Name)
 			}
 		}
 	}

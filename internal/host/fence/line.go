@@ -58,7 +58,7 @@ func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent st
 		l.attrs = append(l.attrs, conf.Attr{Key: "nodename", Value: victim})
 	}
 	l.attrs = l.meta.translate(append(l.attrs, fd.Attrs...))
-	l.attrs = slices.DeleteFunc(slices.Clone(l.attrs), func(a conf.Attr) bool { return l.saysNo(a.Key) || l.leftBlank(a) })
+	l.attrs = slices.DeleteFunc(slices.Clone(l.attrs), func(a conf.Attr) bool { return l.isFalse(a.Key) || l.leftBlank(a) })
 	for _, a := range l.attrs {
 		if strings.ContainsAny(a.Key+a.Value, "\n\r\x00") {
 			return l, fmt.Errorf("the value of %q contains a line break", a.Key)
@@ -111,10 +111,10 @@ func (l line) isOn(name string) bool {
 	return conf.IsYes(value)
 }
 
-// saysNo reports whether a boolean attribute is set to false, which is also its default. Such attributes must
+// isFalse reports whether a boolean attribute is set to false, which is also its default. Such attributes must
 // be dropped, because agents treat most boolean parameters as true whenever the parameter is present. With
 // version="0" an agent prints its version, and with missing_as_off="0" an agent treats a missing plug as off.
-func (l line) saysNo(name string) bool {
+func (l line) isFalse(name string) bool {
 	p := l.meta.parameter(name)
 	value, _ := l.value(name)
 	return p != nil && p.Type == "boolean" && conf.IsNo(value) && !conf.IsYes(p.Default)

@@ -155,7 +155,7 @@ const metadataTime = 30 * time.Second
 // A program that neither contains the word "metadata" nor imports the fence agents' library is not run. Such
 // a program might ignore its arguments and perform its default action.
 func (f *Fencer) Metadata(ctx context.Context, agent string) (*Metadata, error) {
-	path, err := find(agent, f.folders())
+	path, err := find(agent, f.searchPath())
 	if err != nil {
 		return nil, err
 	}

@@ -58,8 +58,8 @@ func (l line) programs() []string {
 			path = p.Default
 		}
 		name, is := strings.CutSuffix(p.Name, "_path")
-		folder := filepath.Base(filepath.Dir(path))
-		if is && !p.Deprecated && filepath.IsAbs(path) && (folder == "bin" || folder == "sbin") && l.starts(name) {
+		dir := filepath.Base(filepath.Dir(path))
+		if is && !p.Deprecated && filepath.IsAbs(path) && (dir == "bin" || dir == "sbin") && l.starts(name) {
 			all = append(all, path)
 		}
 	}
@@ -95,7 +95,7 @@ func (r *report) programs(fd conf.FenceDevice, runs []line) {
 		for _, path := range l.programs() {
 			if _, err := exec.LookPath(path); err != nil && !slices.Contains(missing, path) {
 				missing = append(missing, path)
-				r.say(conf.Warning, "", "", fd.Name, "fencedevice %q: %s runs %s, which is not installed, so this host cannot fence with it", fd.Name, l.name(), path)
+				r.add(conf.Warning, "", "", fd.Name, "fencedevice %q: %s runs %s, which is not installed, so this host cannot fence with it", fd.Name, l.name(), path)
 				r.found[len(r.found)-1].Command = install(path)
 			}
 		}

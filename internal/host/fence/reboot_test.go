@@ -49,8 +49,8 @@ func TestSplitReboot(t *testing.T) {
 			}
 			cfg, f := config(method("a")), fencer(t)
 			cfg.FenceDevices = []conf.FenceDevice{{Name: "pdu", Agent: agent}}
-			for _, words := range c.devices {
-				cfg.Nodes[0].Fence[0].Devices = append(cfg.Nodes[0].Fence[0].Devices, device("pdu", strings.Fields(words)...))
+			for _, text := range c.devices {
+				cfg.Nodes[0].Fence[0].Devices = append(cfg.Nodes[0].Fence[0].Devices, device("pdu", strings.Fields(text)...))
 			}
 			var err error
 			if f.Splits(t.Context(), cfg, 1, 0) {

@@ -12,12 +12,12 @@ var plugOptional = []string{"fence_amt", "fence_drac5", "fence_openstack"}
 // required warns of a node's fence devices that lack an address, a user name or a plug (the outlet, port or
 // VM to act on).
 func (r *report) required(n *conf.Node) {
-	said := map[[2]string]bool{}
+	reported := map[[2]string]bool{}
 	for _, l := range slices.Concat(r.uses(n), r.lines(n, n.Unfence)) {
 		for _, name := range l.missing() {
-			if key := [2]string{l.device, name}; !said[key] {
-				said[key] = true
-				r.say(conf.Warning, n.Name, "", l.device, "device %q of clusternode %q lacks the attribute %s, which %s requires", l.device, n.Name, name, l.name())
+			if key := [2]string{l.device, name}; !reported[key] {
+				reported[key] = true
+				r.add(conf.Warning, n.Name, "", l.device, "device %q of clusternode %q lacks the attribute %s, which %s requires", l.device, n.Name, name, l.name())
 			}
 		}
 	}

@@ -206,14 +206,14 @@ func (r *report) scsiKeys() {
 				continue
 			}
 			if sameKey {
-				r.say(conf.Unpushable, use.node, "", use.device, "clusternodes %q and %q have the same SCSI key on device %q, so fencing one would fence both; give each node a unique key", other.node, use.node, use.device)
+				r.add(conf.Unpushable, use.node, "", use.device, "clusternodes %q and %q have the same SCSI key on device %q, so fencing one would fence both; give each node a unique key", other.node, use.node, use.device)
 			} else {
-				r.say(conf.Unpushable, use.node, "", use.device, "clusternode %q has different SCSI keys on device %q, so fencing would have no effect; use the same key in <fence> and <unfence>", use.node, use.device)
+				r.add(conf.Unpushable, use.node, "", use.device, "clusternode %q has different SCSI keys on device %q, so fencing would have no effect; use the same key in <fence> and <unfence>", use.node, use.device)
 			}
 			return
 		}
 	}
 	if nodes := ambiguousNodes(r.cfg); len(nodes) > 0 {
-		r.say(conf.Warning, "", "", "", "node IDs are not listed as 1, 2, 3, ..., so releases before 0.3.0 derive different fence_scsi keys; %s", pinAdvice(nodes))
+		r.add(conf.Warning, "", "", "", "node IDs are not listed as 1, 2, 3, ..., so releases before 0.3.0 derive different fence_scsi keys; %s", pinAdvice(nodes))
 	}
 }

@@ -47,9 +47,9 @@ func (m *Metadata) lacksStatus() bool {
 	return m != nil && len(m.Actions) > 0 && m.action("status").Name == ""
 }
 
-// CutOff reports whether any device in a node's <unfence> has the status off, which means that the node
+// FabricFenced reports whether any device in a node's <unfence> has the status off, which means that the node
 // has lost the access that unfencing granted. Devices that do not respond are ignored.
-func (f *Fencer) CutOff(ctx context.Context, cfg *conf.Config, node cluster.NodeID) bool {
+func (f *Fencer) FabricFenced(ctx context.Context, cfg *conf.Config, node cluster.NodeID) bool {
 	n := cfg.NodeByID(node)
 	if n == nil {
 		return false

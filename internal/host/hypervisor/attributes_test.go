@@ -227,21 +227,21 @@ type notes struct {
 	text []string
 }
 
-func (n *notes) note(machine, text string) {
+func (n *notes) note(vm, text string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.text = append(n.text, machine+": "+text)
+	n.text = append(n.text, vm+": "+text)
 }
 
 // want fails the test unless one remark holds those words, and forgets all.
-func (n *notes) want(t *testing.T, words string) {
+func (n *notes) want(t *testing.T, text string) {
 	t.Helper()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	all := strings.Join(n.text, "\n")
 	n.text = nil
-	if !strings.Contains(all, words) {
-		t.Errorf("remarked: %q; want %q", all, words)
+	if !strings.Contains(all, text) {
+		t.Errorf("remarked: %q; want %q", all, text)
 	}
 }
 

@@ -83,7 +83,7 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 		return health, nil
 	}
 	// The program may have failed only because the VM was paused while the program ran.
-	if now, _, _ := h.look(ctx, svc.Name); now.State == "paused" && m.State != "paused" {
+	if now, _, _ := h.findVM(ctx, svc.Name); now.State == "paused" && m.State != "paused" {
 		if health = h.runningHealth(ctx, at, now); !health.Fault.IsFailure() {
 			return health, nil
 		}
@@ -112,7 +112,7 @@ func (h *Host) awaitShutdown(ctx context.Context, svc conf.Service) (cluster.VM,
 		if h.qemuGone(svc.Name) {
 			shorten()
 		}
-		m, at, err := h.look(ctx, svc.Name)
+		m, at, err := h.findVM(ctx, svc.Name)
 		if ending := m.State == "in shutdown" || m.Running && h.qemuGone(svc.Name); err != nil || !ending {
 			return m, at, err
 		}
@@ -126,14 +126,14 @@ func (h *Host) awaitShutdown(ctx context.Context, svc conf.Service) (cluster.VM,
 
 // disableAutostarts calls disableAutostart for each configured VM that has autostart enabled.
 func (h *Host) disableAutostarts(ctx context.Context, at *conn) {
-	machines, err := at.list(ctx, libvirt.CONNECT_LIST_DOMAINS_AUTOSTART)
+	vms, err := at.list(ctx, libvirt.CONNECT_LIST_DOMAINS_AUTOSTART)
 	if err != nil {
 		return // the next List tries again
 	}
 	h.mu.Lock()
 	managed := h.managed
 	h.mu.Unlock()
-	for _, m := range machines {
+	for _, m := range vms {
 		if managed[m.Name] && ctx.Err() == nil && slices.Contains(h.at(m.Name), at) {
 			h.disableAutostart(ctx, at, m.Name)
 		}
@@ -174,13 +174,13 @@ func (h *Host) stopDetail(name string, m cluster.VM) string {
 		if reason == "" {
 			return "undefined"
 		}
-		state = stateWord(libvirt.DOMAIN_SHUTOFF)
+		state = stateName(libvirt.DOMAIN_SHUTOFF)
 	}
-	words := state + ", " + reason
+	text := state + ", " + reason
 	if means := stopReasons[reason]; means != "" {
-		words += ": " + means
+		text += ": " + means
 	}
-	return words
+	return text
 }
 
 // recordStop saves the reason why a VM stopped, because libvirt forgets a transient VM when it stops.

@@ -13,7 +13,7 @@ import (
 
 // list returns the VMs of this libvirtd that match the given flags. 0 selects all VMs.
 func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlags) ([]cluster.VM, error) {
-	machines, err := query(ctx, c, "", func(_ context.Context, l *link) ([]cluster.VM, error) {
+	vms, err := query(ctx, c, "", func(_ context.Context, l *link) ([]cluster.VM, error) {
 		doms, err := l.ListAllDomains(which)
 		if err != nil {
 			return nil, err
@@ -27,7 +27,7 @@ func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlag
 		if err != nil {
 			return nil, err
 		}
-		var machines []cluster.VM
+		var vms []cluster.VM
 		for i := range doms {
 			m, err := readState(&doms[i])
 			m.Defined = !transient[m.UUID]
@@ -37,14 +37,14 @@ func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlag
 			if err != nil {
 				return nil, err
 			}
-			machines = append(machines, m)
+			vms = append(vms, m)
 		}
-		return machines, nil
+		return vms, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list VMs: %w", err)
 	}
-	return machines, nil
+	return vms, nil
 }
 
 // transientUUIDs returns the UUIDs of the domains without a persistent definition. It makes one call to
@@ -125,7 +125,7 @@ func readState(d *libvirt.Domain) (cluster.VM, error) {
 	if err != nil {
 		return m, err
 	}
-	m.State, m.Reason = stateWord(state), reasonWord(state, reason)
+	m.State, m.Reason = stateName(state), reasonName(state, reason)
 	// A crashed domain may or may not still have a QEMU process. IsActive reports whether it has.
 	if m.Running = state == libvirt.DOMAIN_RUNNING; !m.Running {
 		m.Running, err = d.IsActive()

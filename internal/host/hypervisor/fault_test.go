@@ -168,7 +168,7 @@ func TestMigrationEndsWithItsCaller(t *testing.T) {
 	for _, at := range all {
 		t.Run(fmt.Sprintf("%s %d", at.step, at.n), func(t *testing.T) {
 			p := newPair(t)
-			p.host.limits = patientLimits()
+			p.host.limits = unboundedLimits()
 			p.onceAt(at.step, at.n, hangs)
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
@@ -193,8 +193,8 @@ func (w *world) taken(step string) (n int) {
 	return n
 }
 
-// patientLimits returns limits under which a call that hangs ends only with its context.
-func patientLimits() limits {
+// unboundedLimits returns limits under which a call that hangs ends only with its context.
+func unboundedLimits() limits {
 	l := defaultLimits
 	for _, limit := range []*time.Duration{&l.ask, &l.storage, &l.destroy, &l.prepare, &l.stall, &l.abort, &l.resolve} {
 		*limit = time.Hour
@@ -227,7 +227,7 @@ func TestEveryMethodEndsWithItsCaller(t *testing.T) {
 				d.listener.Close()
 			}
 			h := d.host(t)
-			h.limits = patientLimits()
+			h.limits = unboundedLimits()
 			for method, call := range map[string]func(context.Context) error{
 				"List":    func(ctx context.Context) error { _, err := h.List(ctx); return err },
 				"Machine": func(ctx context.Context) error { _, _, err := h.VM(ctx, "web"); return err },
@@ -447,14 +447,14 @@ func TestLateStart(t *testing.T) {
 	if s, ok := errors.AsType[*StartError](err); !ok || !s.Begun {
 		t.Errorf("Start = %v; want that it has begun", err)
 	}
-	const words = "has not yet completed an earlier request to start"
-	if _, found, err := h.VM(t.Context(), "web"); err == nil || found || !strings.Contains(err.Error(), words) {
+	const text = "has not yet completed an earlier request to start"
+	if _, found, err := h.VM(t.Context(), "web"); err == nil || found || !strings.Contains(err.Error(), text) {
 		t.Errorf("Machine = %v, %v", found, err)
 	}
-	if _, err := h.List(t.Context()); err == nil || !strings.Contains(err.Error(), words) {
+	if _, err := h.List(t.Context()); err == nil || !strings.Contains(err.Error(), text) {
 		t.Errorf("List = %v", err)
 	}
-	if err := h.Destroy(t.Context(), "web"); err == nil || !strings.Contains(err.Error(), words) {
+	if err := h.Destroy(t.Context(), "web"); err == nil || !strings.Contains(err.Error(), text) {
 		t.Errorf("Destroy = %v", err)
 	}
 	h.limits.destroy = time.Minute

@@ -152,7 +152,7 @@ const secondDisconnected = "DRBD device /dev/drbd1 (resource r1) is disconnected
 
 func TestDisconnectAtTheSwitchover(t *testing.T) {
 	p := newPair(t)
-	p.host.limits = patientLimits()
+	p.host.limits = unboundedLimits()
 	p.host.limits.monitor, p.host.limits.again = time.Hour, time.Millisecond
 	fakeDRBD(t, p.host, 2)
 	p.decide(func(step string) fate {
@@ -168,20 +168,20 @@ func TestDisconnectAtTheSwitchover(t *testing.T) {
 }
 
 func TestDisconnectAfterTheSwitchoverIsReported(t *testing.T) {
-	p, said := newPair(t), notes{}
-	p.host.limits, p.host.note = patientLimits(), said.note
+	p, logged := newPair(t), notes{}
+	p.host.limits, p.host.note = unboundedLimits(), logged.note
 	p.host.limits.monitor = time.Hour
 	fakeDRBD(t, p.host, 3)
 	if err := p.host.Migrate(t.Context(), vm("web"), "host2", nil); err != nil {
 		t.Fatal(err)
 	}
-	said.want(t, secondDisconnected)
+	logged.want(t, secondDisconnected)
 }
 
 // The outcome is certain although libvirt ignores the abort, because the guard no longer admits a switchover.
 func TestFailedTargetAbortsAHungMigration(t *testing.T) {
 	p := newPair(t)
-	p.host.limits = patientLimits()
+	p.host.limits = unboundedLimits()
 	p.host.limits.monitor, p.host.limits.abort = 5*time.Millisecond, 20*time.Millisecond
 	p.always("target: prepare", hangs)
 	p.host.DuringMigration(func(context.Context, string, string, string) error {
@@ -233,12 +233,12 @@ func TestRefusedSwitchover(t *testing.T) {
 
 func TestGuestThatStaysPausedAfterAnAbortIsWoken(t *testing.T) {
 	p := newPair(t)
-	p.host.limits = patientLimits()
+	p.host.limits = unboundedLimits()
 	p.host.limits.monitor = time.Millisecond
 	p.source.set("web", 3, 2, true)
 	p.decide(func(step string) fate {
 		// The fake ignores the program number, and the monitor command has the procedure number of "connect".
-		if looked := slices.Contains(p.seen, "source: get state"); looked && step == "source: connect" {
+		if checked := slices.Contains(p.seen, "source: get state"); checked && step == "source: connect" {
 			p.source.set("web", 1, 6, true)
 		}
 		return succeeds

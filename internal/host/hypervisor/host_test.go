@@ -166,8 +166,8 @@ func impatient(h *Host) {
 
 // What is defined here and runs elsewhere must not be started when this host boots.
 func TestAutostartIsSwitchedOff(t *testing.T) {
-	h, said := driver(t), notes{}
-	h.note = said.note
+	h, logged := driver(t), notes{}
+	h.note = logged.note
 	c := h.all()[0]
 	if _, err := do(t.Context(), c, 0, func(_ context.Context, l *link) (int, error) {
 		d, err := l.DomainDefineXML(definition)
@@ -187,7 +187,7 @@ func TestAutostartIsSwitchedOff(t *testing.T) {
 	if _, err := h.List(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	said.want(t, "web: disabled libvirt autostart")
+	logged.want(t, "web: disabled libvirt autostart")
 	for name, want := range map[string]bool{"web": false, "test": true} { // which is not the cluster's
 		if on, err := onDomain(t.Context(), c, 0, name, (*libvirt.Domain).GetAutostart); err != nil || on != want {
 			t.Errorf("autostart of %s is %v, %v", name, on, err)
@@ -197,15 +197,15 @@ func TestAutostartIsSwitchedOff(t *testing.T) {
 	d := newWorld(t).libvirtd(t, "source") // it refuses
 	d.put("web", false)
 	h = d.host(t)
-	h.note = said.note
+	h.note = logged.note
 	h.Configure(&conf.Config{Services: []conf.Service{vm("web")}})
 	for range 3 {
 		if _, err := h.List(t.Context()); err != nil {
 			t.Error(err)
 		}
 	}
-	if len(said.text) != 1 || !strings.Contains(said.text[0], "cannot disable libvirt autostart") {
-		t.Errorf("remarked: %q", said.text)
+	if len(logged.text) != 1 || !strings.Contains(logged.text[0], "cannot disable libvirt autostart") {
+		t.Errorf("remarked: %q", logged.text)
 	}
 }
 
@@ -336,8 +336,8 @@ func TestClosed(t *testing.T) {
 
 func TestMigrateNotAVirtualMachine(t *testing.T) {
 	h := driver(t)
-	wantOutcome(t, h.Migrate(t.Context(), conf.Service{Type: "service", Name: "ip"}, "node2", nil), NoMachine, "service:ip")
-	wantOutcome(t, h.Migrate(t.Context(), vm("none"), "node2", nil), NoMachine, "does not exist in libvirt")
+	wantOutcome(t, h.Migrate(t.Context(), conf.Service{Type: "service", Name: "ip"}, "node2", nil), NoVM, "service:ip")
+	wantOutcome(t, h.Migrate(t.Context(), vm("none"), "node2", nil), NoVM, "does not exist in libvirt")
 	bad := vm("test")
 	bad.VM.MigrateOptions = "--copy-storage-all"
 	wantOutcome(t, h.Migrate(t.Context(), bad, "node2", nil), StillHere, "--copy-storage-all")

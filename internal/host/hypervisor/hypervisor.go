@@ -34,7 +34,7 @@ type Options struct {
 	SSH       *ssh.Dialer // connects to other nodes; nil uses the current user's SSH settings
 	// Note receives messages about additional steps taken on a VM, and about steps that were skipped or
 	// failed. It may be nil. It is called from several goroutines.
-	Note func(machine, text string)
+	Note func(vm, text string)
 }
 
 // Host is the hypervisor of one node. It uses one libvirtd, or several if VMs have different
@@ -52,7 +52,7 @@ type Host struct {
 	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // opens an SSH connection to a node
 	logins     logins
 	limits     limits
-	note       func(machine, text string)
+	note       func(vm, text string)
 	startNotes sync.Map // by VM name: the set of messages noted since its last successful start
 	diskErrors sync.Map // by VM name: the cluster.Health of a VM that an I/O error has paused
 	disks      diskWatch
@@ -70,7 +70,7 @@ type Host struct {
 	managed map[string]bool // names of the configured VMs
 	peers   []string        // names of the other nodes
 	conns   []*conn
-	places  map[string][]*conn // by VM name: its current libvirtd, then any earlier ones
+	daemons map[string][]*conn // by VM name: its current libvirtd, then any earlier ones
 	stopped map[string]string  // by VM name: why a VM that libvirt has forgotten stopped
 	late    map[string]int     // by VM name: number of abandoned start calls that are still pending
 	closed  bool
@@ -101,7 +101,7 @@ func newHost(uri string) *Host {
 		uri = conf.DefaultURI
 	}
 	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {}, findReplicas: replicasOf,
-		volumes: volumeState{shell: storage.LocalShell}, places: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
+		volumes: volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
 }
 
 // Configure sets the managed VMs, so that List and Watch cover every libvirtd that may have one of them. If a
@@ -111,7 +111,7 @@ func (h *Host) Configure(c *conf.Config) {
 	for _, svc := range c.Services {
 		if svc.VM != nil {
 			managed[svc.Name] = true
-			h.place(svc) // errors are ignored here and reported when the VM is started
+			h.daemonFor(svc) // errors are ignored here and reported when the VM is started
 		}
 	}
 	h.mu.Lock()
@@ -124,8 +124,8 @@ func (h *Host) Configure(c *conf.Config) {
 	}
 }
 
-// place returns the libvirtd that is configured for a VM, and records it in h.places.
-func (h *Host) place(svc conf.Service) (*conn, error) {
+// daemonFor returns the libvirtd that is configured for a VM, and records it in h.places.
+func (h *Host) daemonFor(svc conf.Service) (*conn, error) {
 	uri, err := svc.VM.ConnectURI(h.uri)
 	if err != nil {
 		return nil, err
@@ -133,8 +133,8 @@ func (h *Host) place(svc conf.Service) (*conn, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := h.conn(uri)
-	old := slices.DeleteFunc(slices.Clone(h.places[svc.Name]), func(o *conn) bool { return o == c })
-	h.places[svc.Name] = append([]*conn{c}, old...)
+	old := slices.DeleteFunc(slices.Clone(h.daemons[svc.Name]), func(o *conn) bool { return o == c })
+	h.daemons[svc.Name] = append([]*conn{c}, old...)
 	return c, nil
 }
 
@@ -165,12 +165,12 @@ func (h *Host) all() []*conn {
 // was never configured, it returns all of them.
 func (h *Host) at(name string) []*conn {
 	h.mu.Lock()
-	places := h.places[name]
+	daemons := h.daemons[name]
 	h.mu.Unlock()
-	if places == nil {
+	if daemons == nil {
 		return h.all()
 	}
-	return places
+	return daemons
 }
 
 // Close closes the connections to libvirtd and to other nodes. Calls in progress continue until their
@@ -193,12 +193,12 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	seen := map[string]int{} // by VM name: the VM's index in list
 	late := h.lateStarts()   // read this first: a pending start may complete during the queries below
 	for _, c := range h.all() {
-		machines, err := c.list(ctx, 0)
+		vms, err := c.list(ctx, 0)
 		if err != nil {
 			return nil, err
 		}
 		h.disableAutostarts(ctx, c)
-		for _, m := range machines {
+		for _, m := range vms {
 			if !slices.Contains(h.at(m.Name), c) {
 				continue // the VM is configured for another libvirtd
 			}
@@ -224,12 +224,12 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 // VM returns the named VM. `found` is false without an error only if libvirtd replies that there is no such
 // domain.
 func (h *Host) VM(ctx context.Context, name string) (m cluster.VM, found bool, err error) {
-	m, c, err := h.look(ctx, name)
+	m, c, err := h.findVM(ctx, name)
 	return m, c != nil, err
 }
 
-// look is like Host.VM, but also returns the libvirtd that has the VM, or nil if none has it.
-func (h *Host) look(ctx context.Context, name string) (m cluster.VM, at *conn, err error) {
+// findVM is like Host.VM, but also returns the libvirtd that has the VM, or nil if none has it.
+func (h *Host) findVM(ctx context.Context, name string) (m cluster.VM, at *conn, err error) {
 	for _, c := range h.at(name) {
 		o, found, oerr := h.lookup(ctx, c, name)
 		switch {

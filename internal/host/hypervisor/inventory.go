@@ -16,7 +16,7 @@ import (
 
 // Inventory returns the interface through which the readiness check queries the VM's libvirtd.
 func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
-	c, err := h.place(svc)
+	c, err := h.daemonFor(svc)
 	return inventory{c}, err
 }
 

@@ -39,7 +39,7 @@ func TestWords(t *testing.T) {
 		{-1, -1, "no state (unknown)"},
 	}
 	for _, tt := range tests {
-		if got := stateWord(tt.state) + " (" + reasonWord(tt.state, tt.reason) + ")"; got != tt.want {
+		if got := stateName(tt.state) + " (" + reasonName(tt.state, tt.reason) + ")"; got != tt.want {
 			t.Errorf("state %d reason %d = %s; want %s", tt.state, tt.reason, got, tt.want)
 		}
 	}
@@ -129,13 +129,13 @@ func TestMigrationFlags(t *testing.T) {
 }
 
 func TestResolveMigration(t *testing.T) {
-	on := func(state, reason string) sighting {
-		return sighting{VM: cluster.VM{Running: true, State: state, Reason: reason}, found: true}
+	on := func(state, reason string) observation {
+		return observation{VM: cluster.VM{Running: true, State: state, Reason: reason}, found: true}
 	}
-	off, silent := sighting{}, sighting{err: errors.New("libvirtd is not responding")}
+	off, silent := observation{}, observation{err: errors.New("libvirtd is not responding")}
 	running, paused := on("running", "booted"), on("paused", "migrating")
 	tests := map[string]struct {
-		here, there sighting
+		here, there observation
 		told        bool
 		arrived     bool
 		outcome     Outcome

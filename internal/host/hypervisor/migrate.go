@@ -38,7 +38,7 @@ const (
 // downtime.
 func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) error {
 	if svc.VM == nil {
-		return &MigrateError{svc.Name, node, NoMachine, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
+		return &MigrateError{svc.Name, node, NoVM, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
 	}
 	after, cancel := h.cleanupContext(ctx)
 	defer cancel()
@@ -64,12 +64,12 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if svc.VM.MigrateTimeoutSet {
 		transfer = ctx
 	}
-	m, here, err := h.look(ctx, svc.Name)
+	m, here, err := h.findVM(ctx, svc.Name)
 	switch {
 	case err != nil:
 		return StillHere, err // the migration has not begun
 	case here == nil:
-		return NoMachine, errors.New("the VM does not exist in libvirt")
+		return NoVM, errors.New("the VM does not exist in libvirt")
 	case !m.Running:
 		return NotRunning, fmt.Errorf("the VM is %s (%s)", m.State, m.Reason)
 	}
@@ -235,10 +235,10 @@ func checkTargetFree(ctx context.Context, there *conn, m cluster.VM) error {
 func (h *Host) locateAfterMigration(ctx context.Context, here, there *conn, m cluster.VM, finishSent *atomic.Bool) (arrived bool, outcome Outcome) {
 	ctx, cancel := context.WithTimeout(ctx, h.limits.resolve)
 	defer cancel()
-	see := func(c *conn) (s sighting) {
+	see := func(c *conn) (s observation) {
 		s.VM, s.found, s.err = c.lookup(ctx, m.Name)
 		if s.found && !domxml.SameUUID(s.UUID, m.UUID) {
-			return sighting{}
+			return observation{}
 		}
 		return s
 	}

@@ -15,7 +15,7 @@ const (
 	Uncertain  Outcome = iota
 	StillHere          // the VM is still on the source (exit status 150 of the RHCS vm agent)
 	NotRunning         // the VM was not running on the source (exit status 7)
-	NoMachine          // libvirt on the source does not know the VM
+	NoVM               // libvirt on the source does not know the VM
 )
 
 func (o Outcome) String() string {
@@ -24,7 +24,7 @@ func (o Outcome) String() string {
 		return "still on the source"
 	case NotRunning:
 		return "not running"
-	case NoMachine:
+	case NoVM:
 		return "no such VM"
 	}
 	return "uncertain"
@@ -45,8 +45,8 @@ func (e *MigrateError) Error() string {
 
 func (e *MigrateError) Unwrap() error { return e.Err }
 
-// sighting is the state of the VM as reported by one host. err is set if the query failed.
-type sighting struct {
+// observation is the state of the VM as reported by one host. err is set if the query failed.
+type observation struct {
 	cluster.VM
 	found bool
 	err   error
@@ -54,7 +54,7 @@ type sighting struct {
 
 // executing reports whether this host has the guest itself, and not just a QEMU that is waiting for a
 // migration to finish. A VM that is paused for a reason unrelated to migration counts as executing.
-func (s sighting) executing() bool {
+func (s observation) executing() bool {
 	if !s.Running {
 		return false
 	}
@@ -76,7 +76,7 @@ func (s sighting) executing() bool {
 // because a host did not respond or a QEMU is still being cleaned up. libvirt's migration call must already
 // have returned on the source. finishSent means that the target was asked to resume the guest, and may have
 // done so.
-func resolveMigration(here, there sighting, finishSent bool) (arrived bool, outcome Outcome, final bool) {
+func resolveMigration(here, there observation, finishSent bool) (arrived bool, outcome Outcome, final bool) {
 	switch {
 	case here.err != nil || there.err != nil:
 		// The source's report alone can suffice: a guest that executes here has not been handed over,

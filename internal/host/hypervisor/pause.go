@@ -92,14 +92,14 @@ func requireIdleMonitor(d *libvirt.Domain) error {
 // VM that an administrator has suspended stays paused. QEMU repeats the failed request, and pauses
 // the guest again if the storage still fails.
 func (h *Host) Resume(ctx context.Context, name string) error {
-	m, c, err := h.look(ctx, name)
+	m, c, err := h.findVM(ctx, name)
 	if err == nil && m.State == "paused" && m.Reason == pausedByIO {
 		_, err = query(ctx, c, name+"/resume", withDomain(name, func(d *libvirt.Domain) (none struct{}, err error) {
 			if err := requireIdleMonitor(d); err != nil {
 				return none, err
 			}
 			state, reason, err := d.GetState()
-			if err != nil || state != libvirt.DOMAIN_PAUSED || reasonWord(state, reason) != pausedByIO {
+			if err != nil || state != libvirt.DOMAIN_PAUSED || reasonName(state, reason) != pausedByIO {
 				return none, err
 			}
 			return none, d.Resume()

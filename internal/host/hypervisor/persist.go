@@ -26,8 +26,8 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 	tick := time.NewTicker(c.limits.again)
 	defer tick.Stop()
 	var made bool
-	var heard time.Time // when libvirtd answered last
-	var since time.Time // when the goal was reached; zero while it is not reached
+	var received time.Time // when libvirtd answered last
+	var since time.Time    // when the goal was reached; zero while it is not reached
 	var last error
 	for {
 		reached, err := goal(made)
@@ -39,13 +39,13 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 		case reached:
 		case err == nil:
 			since = time.Time{}
-			heard, last = time.Now(), nil
+			received, last = time.Now(), nil
 			if pending == nil && !made {
 				pending, last = begin(ctx, c, func(ctx context.Context, l *link) (struct{}, error) { return struct{}{}, call(ctx, l) })
 			}
 		case !isUnanswered(err):
 			return pending, err
-		case ctx.Err() == nil || last == nil && time.Since(heard) > 2*c.limits.again:
+		case ctx.Err() == nil || last == nil && time.Since(received) > 2*c.limits.again:
 			// Keep this error, unless it was caused only by the end of ctx.
 			last = err
 		}

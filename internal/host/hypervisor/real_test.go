@@ -261,7 +261,7 @@ func TestMachines(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantState(t, there, "tr", "")
-		wantOutcome(t, here.Migrate(t.Context(), tr.svc, "target", nil), NoMachine, "does not exist in libvirt")
+		wantOutcome(t, here.Migrate(t.Context(), tr.svc, "target", nil), NoVM, "does not exist in libvirt")
 		wantOutcome(t, here.Migrate(t.Context(), db.svc, "target", nil), NotRunning, "shut off")
 	})
 }
@@ -331,11 +331,11 @@ func listening(t *testing.T, pid string) string {
 awk '$4 == "0A" {split($2, a, ":"); print a[2]}' | sort -u | while read p; do echo $((0x$p)); done`, pid)), " ")
 }
 
-func wantOutcome(t *testing.T, err error, want Outcome, words string) {
+func wantOutcome(t *testing.T, err error, want Outcome, text string) {
 	t.Helper()
 	var m *MigrateError
-	if !errors.As(err, &m) || m.Outcome != want || !strings.Contains(err.Error(), words) {
-		t.Fatalf("Migrate = %v; want outcome %v with %q", err, want, words)
+	if !errors.As(err, &m) || m.Outcome != want || !strings.Contains(err.Error(), text) {
+		t.Fatalf("Migrate = %v; want outcome %v with %q", err, want, text)
 	}
 }
 

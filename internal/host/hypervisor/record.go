@@ -31,7 +31,7 @@ func onState[T any](ctx context.Context, c *conn, name string, f func(context.Co
 
 // changeState is onState for a function without a result.
 func (h *Host) changeState(ctx context.Context, svc conf.Service, f func(context.Context, *link) error) error {
-	c, err := h.place(svc)
+	c, err := h.daemonFor(svc)
 	if err == nil {
 		_, err = onState(ctx, c, svc.Name, func(ctx context.Context, l *link) (struct{}, error) { return struct{}{}, f(ctx, l) })
 	}
@@ -40,7 +40,7 @@ func (h *Host) changeState(ctx context.Context, svc conf.Service, f func(context
 
 // ReadState implements vmrecord.Host.
 func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Record) (vmrecord.Local, error) {
-	c, err := h.place(svc)
+	c, err := h.daemonFor(svc)
 	if err != nil {
 		return vmrecord.Local{}, err
 	}
@@ -156,8 +156,8 @@ func remainingDisks(r vmrecord.Record) []vmrecord.Disk {
 		if !errors.Is(overlayErr, fs.ErrNotExist) || err != nil || !backing.Mode().IsRegular() {
 			return false
 		}
-		found, err := placeOf(d.Backing[0])
-		return err == nil && r.Places.Check(d.Source, found) == nil
+		found, err := storageOf(d.Backing[0])
+		return err == nil && r.Storage.Check(d.Source, found) == nil
 	})
 }
 

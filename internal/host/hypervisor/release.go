@@ -11,7 +11,7 @@ import (
 // MakePersistent defines a transient domain from its running configuration, so that libvirt keeps it after a
 // shutdown. It leaves an existing definition unchanged. It reports whether the domain is running.
 func (h *Host) MakePersistent(ctx context.Context, svc conf.Service) (running bool, err error) {
-	c, err := h.place(svc)
+	c, err := h.daemonFor(svc)
 	if err != nil {
 		return false, err
 	}

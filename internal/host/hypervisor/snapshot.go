@@ -96,7 +96,7 @@ func (h *Host) removeSavedState(ctx context.Context, restored bool, name, file, 
 	if _, err := os.Stat(taken); errors.Is(err, os.ErrNotExist) {
 		return file, nil
 	}
-	m, _, err := h.look(ctx, name)
+	m, _, err := h.findVM(ctx, name)
 	if err != nil || m.Running {
 		return taken, nil
 	}
@@ -147,7 +147,7 @@ func checkSavedState(text, name, uuid string, saved time.Time, note string) erro
 		return err
 	}
 	for _, file := range files {
-		switch now, changed, err := stamp(file); {
+		switch now, changed, err := fileVersion(file); {
 		case errors.Is(err, os.ErrNotExist): // QEMU reports the missing disk
 		case err != nil:
 			return fmt.Errorf("cannot determine whether a disk has changed since the save: %w", err)
@@ -158,8 +158,8 @@ func checkSavedState(text, name, uuid string, saved time.Time, note string) erro
 	return nil
 }
 
-// stamp identifies the current version of a file by its inode, size and modification time.
-func stamp(file string) (text string, changed time.Time, err error) {
+// fileVersion identifies the current version of a file by its inode, size and modification time.
+func fileVersion(file string) (text string, changed time.Time, err error) {
 	if f, err := os.Open(file); err == nil { // opening makes an NFS client refresh its cached attributes
 		f.Close()
 	}
@@ -173,10 +173,10 @@ func stamp(file string) (text string, changed time.Time, err error) {
 // writeNote records the stamps of a newly saved state and of its disks. `state` is the current path of the
 // saved state, and `file` is the final path.
 func writeNote(state, file string, disks []string) error {
-	own, _, err := stamp(state)
+	own, _, err := fileVersion(state)
 	note := own + "\n"
 	for _, disk := range disks {
-		now, _, derr := stamp(disk)
+		now, _, derr := fileVersion(disk)
 		note += now + " " + disk + "\n"
 		err = errors.Join(err, derr)
 	}
@@ -193,7 +193,7 @@ func writeNote(state, file string, disks []string) error {
 // different state. That happens when an earlier release, which writes no notes, saved the state.
 func readNote(file string) string {
 	note, err := os.ReadFile(noteFile(file))
-	own, _, serr := stamp(file)
+	own, _, serr := fileVersion(file)
 	if err != nil || serr != nil || !strings.HasPrefix(string(note), own+"\n") {
 		return ""
 	}
@@ -287,7 +287,7 @@ func (h *Host) save(ctx context.Context, c *conn, svc conf.Service, timeout time
 	ctx, cancel = context.WithTimeout(call, h.limits.ask)
 	defer cancel()
 	if err != nil {
-		if m, _, lerr := h.look(ctx, svc.Name); lerr == nil && m.Running {
+		if m, _, lerr := h.findVM(ctx, svc.Name); lerr == nil && m.Running {
 			withDeadline(ctx, func() (struct{}, error) { return struct{}{}, os.Remove(part) })
 		}
 		return err

@@ -69,8 +69,8 @@ func TestSavedStateAndItsReplacedDisk(t *testing.T) {
 func TestSnapshot(t *testing.T) {
 	prereq.Long(t)
 	h := newHosts(t)
-	var said notes
-	here := Open(Options{SSH: h.ssh, Note: said.note})
+	var logged notes
+	here := Open(Options{SSH: h.ssh, Note: logged.note})
 	t.Cleanup(here.Close)
 	eventually(t, "source's libvirtd", func() error { _, err := here.List(t.Context()); return err })
 	there := h.target(t)
@@ -181,7 +181,7 @@ func TestSnapshot(t *testing.T) {
 		svc.VM, vm.Snapshot, vm.StopTimeout = &vm, dir+"/none", time.Second
 		run(t, here.Start(t.Context(), svc, g.definition))
 		run(t, here.Stop(t.Context(), svc))
-		said.want(t, "web: cannot save the VM's state to "+dir+"/none/web, shutting it down instead: ")
+		logged.want(t, "web: cannot save the VM's state to "+dir+"/none/web, shutting it down instead: ")
 		if m := wantState(t, here, "web", "shut off"); m.Reason != "destroyed" {
 			t.Errorf("after Stop: %+v", m)
 		}
@@ -194,7 +194,7 @@ func TestSnapshot(t *testing.T) {
 			run(t, here.Start(t.Context(), g.svc, g.definition))
 			run(t, here.Stop(t.Context(), svc))
 			if m := wantState(t, here, "web", "shut off"); m.Reason == "destroyed" {
-				said.want(t, "shutting it down instead: timed out after 1µs")
+				logged.want(t, "shutting it down instead: timed out after 1µs")
 				files(t, "")
 				return
 			}

@@ -29,16 +29,16 @@ const (
 	maxSocketPath = 107 // unix(7), without the closing zero byte
 )
 
-// socketFolder returns a shell script that creates dir on a migration target. Root and QEMU's group can
+// socketDirScript returns a shell script that creates dir on a migration target. Root and QEMU's group can
 // create sockets there. Group members cannot list the directory or remove each other's sockets. Several
 // migrations can run the script at once.
-func socketFolder(dir string) string {
+func socketDirScript(dir string) string {
 	return fmt.Sprintf("{ test -d %[1]s || mkdir -m 0700 %[1]s || test -d %[1]s; } && chgrp --reference=%[2]s %[1]s && chmod 1730 %[1]s", ssh.Quote(dir), qemuDir)
 }
 
 // admitQEMU lets the source's QEMU connect to a socket. libvirtd connects a single stream on QEMU's behalf,
 // but QEMU opens parallel streams itself. The socket's directory gets the same group and mode that
-// socketFolder sets on the target.
+// socketDirScript sets on the target.
 func admitQEMU(socket string) error {
 	var qemu syscall.Stat_t
 	if err := syscall.Stat(qemuDir, &qemu); err != nil {

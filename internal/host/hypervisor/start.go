@@ -103,7 +103,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	if err := errors.Join(svc.VM.StartRefusals()...); err != nil {
 		return false, err
 	}
-	own, err := h.place(svc)
+	own, err := h.daemonFor(svc)
 	if err != nil {
 		return false, err
 	}
@@ -153,7 +153,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	if begun, err := h.launch(ctx, own, svc, from); err != nil {
 		return begun, err
 	}
-	if runs, err := h.checkSupplied(ctx, own, svc, missing, record.Places); err != nil {
+	if runs, err := h.checkSupplied(ctx, own, svc, missing, record.Storage); err != nil {
 		return runs, err
 	}
 	if !record.Empty() {
@@ -189,7 +189,7 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 
 // startable looks up the VM before a start. It returns an error if the VM cannot be started.
 func (h *Host) startable(ctx context.Context, own *conn, svc conf.Service, from source) (cluster.VM, error) {
-	m, at, err := h.look(ctx, svc.Name)
+	m, at, err := h.findVM(ctx, svc.Name)
 	switch {
 	case err != nil:
 		return m, err
@@ -280,7 +280,7 @@ func (h *Host) awaitProgram(ctx context.Context, svc conf.Service) error {
 			}
 			return fmt.Errorf("status_program: Timeout exceeded while waiting for %q: %w", svc.VM.ProgramName(), err)
 		}
-		m, _, merr := h.look(ctx, svc.Name)
+		m, _, merr := h.findVM(ctx, svc.Name)
 		if merr == nil && !m.Running {
 			return fmt.Errorf("the VM stopped during startup: %s", h.stopDetail(svc.Name, m))
 		}

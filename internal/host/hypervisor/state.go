@@ -2,12 +2,12 @@ package hypervisor
 
 import "libvirt.org/go/libvirt"
 
-// stateWords and reasonWords hold what virsh domstate --reason prints,
+// stateNames and reasonNames hold what virsh domstate --reason prints,
 // indexed by libvirt's numbers (virDomainState and the reasons of each).
 var (
-	stateWords = [...]string{"no state", "running", "idle", "paused", "in shutdown", "shut off", "crashed", "pmsuspended"}
+	stateNames = [...]string{"no state", "running", "idle", "paused", "in shutdown", "shut off", "crashed", "pmsuspended"}
 
-	reasonWords = map[libvirt.DomainState][]string{
+	reasonNames = map[libvirt.DomainState][]string{
 		libvirt.DOMAIN_RUNNING: {"unknown", "booted", "migrated", "restored", "from snapshot", "unpaused",
 			"migration canceled", "save canceled", "event wakeup", "crashed", "post-copy", "post-copy failed"},
 		libvirt.DOMAIN_PAUSED: {"unknown", "user", "migrating", "saving", "dumping", "I/O error", "watchdog", "from snapshot",
@@ -19,18 +19,18 @@ var (
 	}
 )
 
-// stateWord returns virsh's name for a state, or "no state" for an unknown value.
-func stateWord(s libvirt.DomainState) string {
-	if i := int(s); i >= 0 && i < len(stateWords) {
-		return stateWords[i]
+// stateName returns virsh's name for a state, or "no state" for an unknown value.
+func stateName(s libvirt.DomainState) string {
+	if i := int(s); i >= 0 && i < len(stateNames) {
+		return stateNames[i]
 	}
-	return stateWords[0]
+	return stateNames[0]
 }
 
-// reasonWord returns virsh's name for the reason why a domain is in state s, or "unknown" for an unknown
+// reasonName returns virsh's name for the reason why a domain is in state s, or "unknown" for an unknown
 // value.
-func reasonWord(s libvirt.DomainState, reason int) string {
-	if words := reasonWords[s]; reason >= 0 && reason < len(words) {
+func reasonName(s libvirt.DomainState, reason int) string {
+	if words := reasonNames[s]; reason >= 0 && reason < len(words) {
 		return words[reason]
 	}
 	return "unknown"
@@ -38,4 +38,4 @@ func reasonWord(s libvirt.DomainState, reason int) string {
 
 // stoppedReason returns virsh's name for the detail code of a libvirt "stopped" event. Those codes match the
 // reasons of the state "shut off" but lack the leading "unknown", so they are lower by one.
-func stoppedReason(detail int) string { return reasonWord(libvirt.DOMAIN_SHUTOFF, detail+1) }
+func stoppedReason(detail int) string { return reasonName(libvirt.DOMAIN_SHUTOFF, detail+1) }

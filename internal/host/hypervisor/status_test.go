@@ -18,8 +18,8 @@ import (
 func TestStatus(t *testing.T) {
 	prereq.Long(t)
 	h := newHosts(t)
-	var said notes
-	here := Open(Options{SSH: h.ssh, Note: said.note})
+	var logged notes
+	here := Open(Options{SSH: h.ssh, Note: logged.note})
 	t.Cleanup(here.Close)
 	eventually(t, "source's libvirtd", func() error { _, err := here.List(t.Context()); return err })
 	there := h.target(t)
@@ -75,7 +75,7 @@ func TestStatus(t *testing.T) {
 		if _, err := here.List(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		said.want(t, "one: disabled libvirt autostart")
+		logged.want(t, "one: disabled libvirt autostart")
 		if out := sh(t, "virsh dominfo one"); !strings.Contains(out, "Autostart:      disable") {
 			t.Errorf("autostart is on: %s", out)
 		}
@@ -157,7 +157,7 @@ func TestStatus(t *testing.T) {
 		sh(t, "virsh managedsave one")
 		check(t, g, false, "shut off, saved: the VM was saved outside cluster control")
 		start(t, g)
-		said.want(t, "one: discarding the managed save image")
+		logged.want(t, "one: discarding the managed save image")
 		check(t, g, true, "")
 	})
 	t.Run("migrated away with virsh", func(t *testing.T) {

@@ -126,7 +126,7 @@ func (t *tunnel) firstSteps(ctx context.Context, socketDir string) []func() erro
 	return []func() error{
 		func() (err error) { t.libvirtd, err = findLibvirtd(ctx, t.ssh); return err },
 		func() error {
-			if err := t.ssh.Run(ctx, bourne(socketFolder(socketDir))); err != nil {
+			if err := t.ssh.Run(ctx, bourne(socketDirScript(socketDir))); err != nil {
 				return fmt.Errorf("cannot create the migration socket directory: %w", err)
 			}
 			return nil

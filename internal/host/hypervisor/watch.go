@@ -163,7 +163,7 @@ func (h *Host) afterChange(ctx context.Context, ch change) (cluster.VM, error) {
 	if ch.stopped != "" { // libvirt forgets a stopped transient domain, so save the reason
 		h.recordStop(ch.name, ch.stopped)
 	}
-	return cluster.VM{Name: ch.name, UUID: ch.uuid, State: stateWord(libvirt.DOMAIN_SHUTOFF), Reason: ch.stopped}, nil
+	return cluster.VM{Name: ch.name, UUID: ch.uuid, State: stateName(libvirt.DOMAIN_SHUTOFF), Reason: ch.stopped}, nil
 }
 
 // alive reports whether the connection that the last call used is still open.

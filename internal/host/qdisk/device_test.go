@@ -51,7 +51,7 @@ func TestDamageIsNeverMisread(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 2000 {
 		b := Block{Node: 3, State: Running, MaxScore: 1, Incarnation: rng.Uint64(),
-			Extension: Extension{Format: extensionFormat, Claim: true, Ring: Ring{1, rng.Uint64(), 5}, Stamp: cluster.Stamp{Epoch: rng.Uint64(), Missed: rng.Uint64()}}}
+			Extension: Extension{Format: extensionFormat, Claim: true, Ring: Ring{1, rng.Uint64(), 5}, EpochStamp: cluster.EpochStamp{Epoch: rng.Uint64(), Missed: rng.Uint64()}}}
 		block := make([]byte, 512)
 		b.encode(block)
 		if got, err := decodeBlock(block, 3); err != nil || got != b {

@@ -73,7 +73,7 @@ type Election struct {
 	contested              string        // why this partition outranked a rival in the current ring
 	reason                 string        // why this node has no claim
 	beat                   uint64
-	stamp                  cluster.Stamp
+	epochStamp             cluster.EpochStamp
 
 	ahead      Set           // nodes that have begun a newer epoch (a new quorum) in a ring without this node
 	yieldUntil time.Duration // this node makes no claim before this time
@@ -165,12 +165,14 @@ func (e *Election) expireLease(now time.Duration) {
 	}
 }
 
-// RaiseStamp merges the given stamp into the one that this node writes in all future blocks. A stamp records
+// RaiseEpochStamp merges the given stamp into the one that this node writes in all future blocks. A stamp records
 // how far the cluster's state has advanced; merging never lowers it.
-func (e *Election) RaiseStamp(stamp cluster.Stamp) { e.stamp = e.stamp.Merge(stamp) }
+func (e *Election) RaiseEpochStamp(stamp cluster.EpochStamp) {
+	e.epochStamp = e.epochStamp.Merge(stamp)
+}
 
-// Stamp returns the latest stamp that this node has read from the disk or received through RaiseStamp.
-func (e *Election) Stamp() cluster.Stamp { return e.stamp }
+// EpochStamp returns the latest stamp that this node has read from the disk or received through RaiseEpochStamp.
+func (e *Election) EpochStamp() cluster.EpochStamp { return e.epochStamp }
 
 func (e *Election) clusterSum() uint32 { return crc32.ChecksumIEEE([]byte(e.set.Cluster)) }
 
@@ -183,7 +185,7 @@ func (e *Election) NextBlock() *Block {
 	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation,
 		Score: uint16(e.score.Points), MaxScore: uint16(e.set.MaxScore()),
 		Extension: Extension{Format: extensionFormat, Claim: e.claim, Holding: e.holding, Failing: e.score.Known && e.score.Latest < e.set.MinScore,
-			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), Stamp: e.stamp}}
+			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), EpochStamp: e.epochStamp}}
 }
 
 func (e *Election) state() State {

@@ -290,14 +290,14 @@ func TestEviction(t *testing.T) {
 
 func TestEpochBelongsToOneCluster(t *testing.T) {
 	w := newWorld(t, 2, nil)
-	w.disk.Blocks[9].Extension = Extension{Cluster: 1, Stamp: cluster.Stamp{Epoch: 99}}
-	w.node(1).RaiseStamp(cluster.Stamp{Epoch: 7})
+	w.disk.Blocks[9].Extension = Extension{Cluster: 1, EpochStamp: cluster.EpochStamp{Epoch: 99}}
+	w.node(1).RaiseEpochStamp(cluster.EpochStamp{Epoch: 7})
 	w.run(token)
 	w.restart(1)
 	w.restart(2)
 	w.disk.Corrupt[1] = errors.New("torn")
 	w.run(token)
-	if a, b := w.node(1).Stamp().Epoch, w.disk.Blocks[2].Epoch; a != 7 || b != 7 {
+	if a, b := w.node(1).EpochStamp().Epoch, w.disk.Blocks[2].Epoch; a != 7 || b != 7 {
 		t.Errorf("epochs %d and %d; want 7", a, b)
 	}
 	if log := strings.Join(w.node(2).TakeLog(), "\n"); strings.Count(log, "node 1 is corrupt") != 1 {
@@ -427,7 +427,7 @@ func TestMissedEpoch(t *testing.T) {
 	w.run(token)
 	w.ring(2)
 	w.run(token)
-	w.node(2).RaiseStamp(cluster.Stamp{Epoch: 5})
+	w.node(2).RaiseEpochStamp(cluster.EpochStamp{Epoch: 5})
 	w.node(2).SetScore(w.now, Score{Known: true}) // withdraws, like a shutdown
 	w.run(2 * time.Second)
 	w.node(2).frozen, w.node(1).frozen = true, false

@@ -35,10 +35,10 @@ func (e *Election) observe(c Cycle) (down Set) {
 		if !p.corrupt && b.Cluster == e.clusterSum() {
 			if b.Ring == e.ring {
 				e.ahead &^= SetOf(id)
-			} else if e.started && b.Epoch > e.stamp.Epoch && !b.Ring.Members.Has(e.set.Local) {
+			} else if e.started && b.Epoch > e.epochStamp.Epoch && !b.Ring.Members.Has(e.set.Local) {
 				e.ahead |= SetOf(id)
 			}
-			e.RaiseStamp(b.Stamp)
+			e.RaiseEpochStamp(b.EpochStamp)
 		}
 		switch {
 		case !e.started:

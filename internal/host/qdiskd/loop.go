@@ -195,7 +195,7 @@ func (l *loop) scored(r heuristicResult) {
 }
 
 func (l *loop) handle(r request) {
-	l.election.RaiseStamp(r.Stamp)
+	l.election.RaiseEpochStamp(r.EpochStamp)
 	if r.Outdated {
 		l.election.Outdated(l.now())
 	}
@@ -243,7 +243,7 @@ func (l *loop) finishHeartbeat(h heartbeat) {
 		}
 	}
 	for _, r := range l.waiting {
-		r.reply <- reply{Status: l.status(), Stamp: l.election.Stamp(), Error: l.ioProblem()}
+		r.reply <- reply{Status: l.status(), EpochStamp: l.election.EpochStamp(), Error: l.ioProblem()}
 	}
 	l.waiting = nil
 }

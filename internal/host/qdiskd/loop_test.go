@@ -112,7 +112,7 @@ func TestDiskFailure(t *testing.T) {
 				t.Errorf("%s, after 7 s: %+v", name, s)
 			}
 			time.Sleep(5 * time.Second)
-			if h.ask(request{}).Status.Voting || h.ask(request{Sync: true, Stamp: cluster.Stamp{Epoch: 5}}).Error == "" {
+			if h.ask(request{}).Status.Voting || h.ask(request{Sync: true, EpochStamp: cluster.EpochStamp{Epoch: 5}}).Error == "" {
 				t.Errorf("%s: the node still votes, or confirms an epoch", name)
 			}
 			h.with(func() { h.fault = nil })
@@ -130,7 +130,7 @@ func TestOnlyAStopGivesUpTheVote(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			h := startHost(t, conf.QuorumDisk{})
-			h.ask(request{Sync: true, Stamp: cluster.Stamp{Epoch: 3}})
+			h.ask(request{Sync: true, EpochStamp: cluster.EpochStamp{Epoch: 3}})
 			h.with(func() {
 				if h.outdated = restart; h.disk.Blocks[1].Epoch != 3 {
 					t.Error("the epoch was confirmed before it was written")

@@ -18,8 +18,8 @@ const requestTimeout = 5 * time.Second
 
 // request is a message from cmand. A connection carries one request and one reply, as JSON.
 type request struct {
-	Sync          bool // if set, qdiskd replies only after a heartbeat that started after the request arrived
-	cluster.Stamp      // stamp to store on the disk
+	Sync               bool // if set, qdiskd replies only after a heartbeat that started after the request arrived
+	cluster.EpochStamp      // stamp to store on the disk
 	// Outdated is set while cmand waits for a node with newer cluster state.
 	Outdated bool `json:",omitempty"`
 
@@ -28,7 +28,7 @@ type request struct {
 
 type reply struct {
 	Status cluster.QuorumDevice
-	cluster.Stamp
+	cluster.EpochStamp
 	Error string
 }
 

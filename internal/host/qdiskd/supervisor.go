@@ -33,8 +33,8 @@ type Supervisor struct {
 	Release  string
 	Log      *slog.Logger
 
-	conf  atomic.Pointer[conf.QuorumDisk]
-	stamp atomic.Value // latest cluster.Stamp; sent with every request in case qdiskd has restarted
+	conf       atomic.Pointer[conf.QuorumDisk]
+	epochStamp atomic.Value // latest cluster.EpochStamp; sent with every request in case qdiskd has restarted
 
 	outdated atomic.Bool
 
@@ -126,8 +126,8 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
-		stamp, _ := s.stamp.Load().(cluster.Stamp)
-		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, Stamp: stamp, Outdated: s.outdated.Load()})
+		stamp, _ := s.epochStamp.Load().(cluster.EpochStamp)
+		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, EpochStamp: stamp, Outdated: s.outdated.Load()})
 		if err == nil || a.Error != "" || s.conf.Load() == nil {
 			return a, err
 		}
@@ -153,18 +153,18 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 // Epoch reads the disk and returns its stamp: the epoch numbers from which a node learns whether its durable
 // state is current. It fails on a node that does not cast the disk's votes, so that a stale vote which corosync
 // has replayed cannot form a quorum.
-func (s *Supervisor) Epoch(ctx context.Context) (cluster.Stamp, error) {
+func (s *Supervisor) Epoch(ctx context.Context) (cluster.EpochStamp, error) {
 	a, err := s.ask(ctx, true)
 	if err == nil && !a.Status.Voting {
-		return cluster.Stamp{}, errors.New(a.Status.Problem)
+		return cluster.EpochStamp{}, errors.New(a.Status.Problem)
 	}
-	return a.Stamp, err
+	return a.EpochStamp, err
 }
 
 // StoreEpoch writes the stamp to the disk and waits for the write. After an error, a later heartbeat
 // writes it.
-func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.Stamp) error {
-	s.stamp.Store(stamp)
+func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) error {
+	s.epochStamp.Store(stamp)
 	_, err := s.ask(ctx, true)
 	return err
 }

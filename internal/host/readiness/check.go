@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	workers     = 4                      // concurrent checks; below libvirtd's max_workers, so that it can still start VMs
-	vmTimeout   = 20 * time.Second       // time after which the check of a VM is abandoned
-	accessLimit = 5 * time.Second        // time after which storage counts as hung
-	patience    = 100 * time.Millisecond // how long a check waits for storage before another check may run in its place
+	workers        = 4                      // concurrent checks; below libvirtd's max_workers, so that it can still start VMs
+	vmTimeout      = 20 * time.Second       // time after which the check of a VM is abandoned
+	accessLimit    = 5 * time.Second        // time after which storage counts as hung
+	storageTimeout = 100 * time.Millisecond // how long a check waits for storage before another check may run in its place
 )
 
 // diskCheck is the value of Problem.Check for the problems of a VM's definition and storage.
@@ -53,10 +53,10 @@ func Check(ctx context.Context, n Node, req Request) Report {
 // round is the state of one call of Check.
 type round struct {
 	Node
-	req     Request
-	survey  *storage.Survey
-	slots   chan struct{} // semaphore; holds a token for each running check that is not waiting for storage
-	answers sync.Map      // results of lookups; see `cached`
+	req    Request
+	survey *storage.Survey
+	slots  chan struct{} // semaphore; holds a token for each running check that is not waiting for storage
+	cache  sync.Map      // results of lookups; see `cached`
 
 	mu     sync.Mutex // guards `report` and the result of every vmCheck
 	report Report
@@ -99,11 +99,11 @@ func (c *vmCheck) freeSlot() {
 	}
 }
 
-// onStorage runs an operation that may block on storage. If the call takes longer than `patience`, the check
+// onStorage runs an operation that may block on storage. If the call takes longer than `storageTimeout`, the check
 // releases its worker slot until the call returns, so that other VMs are not delayed.
 func (c *vmCheck) onStorage(ctx context.Context, access func()) {
 	freed := make(chan struct{})
-	timer := time.AfterFunc(patience, func() { c.freeSlot(); close(freed) })
+	timer := time.AfterFunc(storageTimeout, func() { c.freeSlot(); close(freed) })
 	if access(); !timer.Stop() {
 		<-freed
 		c.takeSlot(ctx)
@@ -303,7 +303,7 @@ func (c *vmCheck) requireAs(s cluster.Severity, err error, n cluster.Need, comma
 // cached memoizes a lookup for one round, keyed by the VM's hypervisor URI, `question` and `about`. Caching
 // pays because VMs share most of their requirements.
 func cached[K comparable, T any](c *vmCheck, question string, about K, ask func() (T, error)) (T, error) {
-	once, _ := c.answers.LoadOrStore([...]any{c.svc.VM.HypervisorURI, question, about}, sync.OnceValues(ask))
+	once, _ := c.cache.LoadOrStore([...]any{c.svc.VM.HypervisorURI, question, about}, sync.OnceValues(ask))
 	return once.(func() (T, error))()
 }
 

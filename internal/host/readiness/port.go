@@ -17,7 +17,7 @@ import (
 // consolePort checks a fixed VNC or SPICE port. libvirt reserves such ports regardless of the listen
 // address.
 func (c *vmCheck) consolePort(ctx context.Context, v domxml.Value) {
-	automatic := v.Attr(".", "autoport") == "yes" && !strings.HasSuffix(v.Place, "@websocket")
+	automatic := v.Attr(".", "autoport") == "yes" && !strings.HasSuffix(v.Path, "@websocket")
 	onSocket := v.Attr(".", "socket") != "" || slices.Contains([]string{"socket", "none"}, v.Attr("listen", "type"))
 	if !automatic && !onSocket {
 		c.port(ctx, v, "tcp", "", v.Text)
@@ -81,7 +81,7 @@ func (c *vmCheck) holds(ctx context.Context, v domxml.Value) bool {
 		return !known
 	}
 	values, _ := live.Values()
-	return slices.ContainsFunc(values, func(o domxml.Value) bool { return kindOf(o.Place) == kindOf(v.Place) && o.Text == v.Text })
+	return slices.ContainsFunc(values, func(o domxml.Value) bool { return kindOf(o.Path) == kindOf(v.Path) && o.Text == v.Text })
 }
 
 // listeners returns the bound addresses of a protocol, from /proc/net.

@@ -56,13 +56,13 @@ func TestTargetsAndUnsharedDisks(t *testing.T) {
 	expect("before an unsafe migration", "[3:unshared]")
 	// The records of VMs 3, 4 and 5 say that /local was on a share. Neither a restricted domain nor a transient
 	// overlay makes an old copy usable.
-	node.Places = func(conf.Service) vmrecord.Places {
-		return vmrecord.Places{"/local": {Kind: vmrecord.SharedStorage, Mount: "/"}, "/link": {Kind: vmrecord.SharedStorage}}
+	node.ImageStorage = func(conf.Service) vmrecord.StorageMap {
+		return vmrecord.StorageMap{"/local": {Kind: vmrecord.SharedStorage, Mount: "/"}, "/link": {Kind: vmrecord.SharedStorage}}
 	}
 	if p := expect("with an old copy", "[3:blocker 4:blocker 5:blocker]").Problems["vm:3"][0]; p.Need.Kind != cluster.NeedCurrentDisk {
 		t.Errorf("an old copy gives %v", p)
 	}
-	node.Places = nil
+	node.ImageStorage = nil
 	req.Hung = []cluster.Need{nfs}
 	if r := expect("with a hung mount", "[0:hung 1:hung 2:hung 3:unshared]"); r.Problems["vm:0"][0] != r.Problems["vm:1"][0] || !slices.Equal(r.Uses["vm:1"], uses["vm:1"]) {
 		t.Errorf("the VMs on one hung mount have %v and use %v", r.Problems, r.Uses)

@@ -92,8 +92,8 @@ type Node struct {
 	// Definition returns the XML from which the cluster would start the VM. If that XML is empty, the
 	// definition in the node's libvirt is checked.
 	Definition func(svc conf.Service) (string, error)
-	// Places returns the storage on which the VM last used its images. It is nil if there are no VM records.
-	Places func(svc conf.Service) vmrecord.Places
+	// ImageStorage returns the storage on which the VM last used its images. It is nil if there are no VM records.
+	ImageStorage func(svc conf.Service) vmrecord.StorageMap
 	// Libvirt returns the libvirtd that the VM belongs to.
 	Libvirt func(svc conf.Service) (Libvirt, error)
 	// Login connects to libvirtd on another node as a migration of the VM would.

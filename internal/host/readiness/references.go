@@ -133,12 +133,12 @@ var (
 
 // kindOf returns the key in rules for the location of a value in the XML. Locations with the same syntax,
 // such as the sources of all character devices, get the same key.
-func kindOf(place string) string {
-	place = strings.TrimPrefix(place, "devices/")
-	if !strings.Contains(place, "/source") && !strings.Contains(place, "/log@") && !strings.Contains(place, "/target@") && !strings.HasSuffix(place, "@tty") {
-		return place // Most values need no rewriting, so they skip the slow regular expressions.
+func kindOf(path string) string {
+	path = strings.TrimPrefix(path, "devices/")
+	if !strings.Contains(path, "/source") && !strings.Contains(path, "/log@") && !strings.Contains(path, "/target@") && !strings.HasSuffix(path, "@tty") {
+		return path // Most values need no rewriting, so they skip the slow regular expressions.
 	}
-	return imageLayer.ReplaceAllString(characterDevice.ReplaceAllString(place, "char$2"), "disk/source")
+	return imageLayer.ReplaceAllString(characterDevice.ReplaceAllString(path, "char$2"), "disk/source")
 }
 
 // references applies the rules to every value in the definition. A value that looks like a host path and
@@ -146,7 +146,7 @@ func kindOf(place string) string {
 func (c *vmCheck) references(ctx context.Context) {
 	values, foreign := c.document.Values()
 	for _, v := range values {
-		kind := kindOf(v.Place)
+		kind := kindOf(v.Path)
 		if r, ok := rules[kind]; ok {
 			c.subject = r.subject
 			r.check(c, ctx, v)
@@ -157,13 +157,13 @@ func (c *vmCheck) references(ctx context.Context) {
 	}
 	c.subject = "devices"
 	// For elements in other XML namespaces, report only the location, because the values can be secrets.
-	for _, place := range foreign {
-		c.add(need("element", place), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "<%s> is not checked; make sure that every node has what it refers to", place)
+	for _, path := range foreign {
+		c.add(need("element", path), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "<%s> is not checked; make sure that every node has what it refers to", path)
 	}
 }
 
 func (c *vmCheck) notChecked(_ context.Context, v domxml.Value) {
-	n := need("reference", v.Text+" in "+strings.TrimPrefix(v.Place, "devices/"))
+	n := need("reference", v.Text+" in "+strings.TrimPrefix(v.Path, "devices/"))
 	c.add(n, cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "%s is not checked; make sure that every node has it", n.Name)
 }
 

@@ -151,11 +151,11 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 // isOldCopy reports whether an image is a local file in the place of the shared one that the VM last used, and
 // if so records that as a problem.
 func (c *vmCheck) isOldCopy(name string, d domxml.Disk, l storage.Location) bool {
-	if l.Place().Kind != vmrecord.LocalStorage || c.Places == nil {
+	if l.ImageStorage().Kind != vmrecord.LocalStorage || c.ImageStorage == nil {
 		return false
 	}
-	recorded, _ := cached(c, "places", c.svc.Name, func() (vmrecord.Places, error) { return c.Places(c.svc), nil })
-	err := recorded.Check(name, l.Place())
+	recorded, _ := cached(c, "places", c.svc.Name, func() (vmrecord.StorageMap, error) { return c.ImageStorage(c.svc), nil })
+	err := recorded.Check(name, l.ImageStorage())
 	if err != nil {
 		remedy := "findmnt -T " + quote(d.Path()) + " # mount the storage; if the disk was moved here: " + vmrecord.MovedCommand(quote(c.svc.FullName()))
 		c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, "%v", err)

@@ -31,7 +31,7 @@ func (c change) action() Action {
 
 // apply updates the matching actions, and returns the messages that RHCS printed for such updates. It
 // returns nil if no action matches, or if a change for all depths sets nothing.
-func (c change) apply(actions *[]Action) (said []string) {
+func (c change) apply(actions *[]Action) (output []string) {
 	if c.all && c.timeout == nil && c.interval == nil {
 		return nil
 	}
@@ -49,9 +49,9 @@ func (c change) apply(actions *[]Action) (said []string) {
 			line += fmt.Sprintf("interval: %d->%d", a.Interval, *c.interval)
 			a.Interval = *c.interval
 		}
-		said = append(said, line)
+		output = append(output, line)
 	}
-	return said
+	return output
 }
 
 // seconds parses an optional duration into seconds. It returns nil if v is nil.

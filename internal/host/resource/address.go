@@ -64,7 +64,7 @@ func (t *task) address() error {
 		}
 		return t.sleep(conf.Seconds(t.attr("sleeptime")))
 	case "status":
-		return t.answers(ip, has)
+		return t.checkAddress(ip, has)
 	}
 	return nil
 }
@@ -236,9 +236,9 @@ func (t *task) remove(ip netip.Addr, from *net.Interface) error {
 	return nil
 }
 
-// answers is the status check of an address. The address must be configured, and its interface must be up
+// checkAddress is the status check of an address. The address must be configured, and its interface must be up
 // and, with monitor_link, have a link. At check depth 10 or more, the address must also respond to ping.
-func (t *task) answers(ip netip.Addr, has *net.Interface) error {
+func (t *task) checkAddress(ip netip.Addr, has *net.Interface) error {
 	switch {
 	case has == nil:
 		return t.fail(7, "%s is not configured", ip)

@@ -23,8 +23,8 @@ import (
 // types that are newer than RHCS come last.
 type Agents []*Type
 
-// Folder is the directory in which resource agents are installed.
-const Folder = "/usr/share/cluster"
+// AgentDir is the directory in which resource agents are installed.
+const AgentDir = "/usr/share/cluster"
 
 // shipped holds the metadata of the RHEL resource agents and of newer agents that no RHEL release had. Each
 // file is named after its agent's file.
@@ -69,12 +69,12 @@ func Shipped(release cluster.Release) (Agents, error) {
 // Known returns the agents that are installed in the given directory, which need not exist, plus the built-in
 // metadata for all other types. `hung` has a message for each agent that did not finish printing its
 // metadata.
-func Known(ctx context.Context, folder string) (all Agents, hung []string, err error) {
+func Known(ctx context.Context, dir string) (all Agents, hung []string, err error) {
 	own, err := Shipped(cluster.Release318)
 	if err != nil {
 		return nil, nil, err
 	}
-	installed, notes, err := Installed(ctx, folder)
+	installed, notes, err := Installed(ctx, dir)
 	if err != nil && !os.IsNotExist(err) {
 		return own, nil, err
 	}
@@ -131,8 +131,8 @@ type Note struct {
 // (docs/dev/rhcs/services.md, "Finding agents"). Files that print no metadata are skipped. Files named
 // fence_* are never run: current fence agent packages install programs in /usr/share/cluster, and
 // fence_scsi_check_hardreboot would reset the host.
-func Installed(ctx context.Context, folder string) (Agents, []Note, error) {
-	d, err := os.Open(folder)
+func Installed(ctx context.Context, dir string) (Agents, []Note, error) {
+	d, err := os.Open(dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -147,31 +147,31 @@ func Installed(ctx context.Context, folder string) (Agents, []Note, error) {
 		files []string
 	)
 	for _, e := range entries {
-		info, err := os.Stat(filepath.Join(folder, e.Name()))
+		info, err := os.Stat(filepath.Join(dir, e.Name()))
 		if err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 || strings.HasSuffix(e.Name(), "~") || strings.HasPrefix(e.Name(), "fence_") {
 			continue
 		}
 		if ext := filepath.Ext(e.Name()); strings.HasPrefix(ext, ".rpm") {
-			notes = append(notes, Note{Text: fmt.Sprintf("Warning: Ignoring %s/%s: Bad extension %s", folder, e.Name(), ext), Warning: true})
+			notes = append(notes, Note{Text: fmt.Sprintf("Warning: Ignoring %s/%s: Bad extension %s", dir, e.Name(), ext), Warning: true})
 			continue
 		}
 		files = append(files, e.Name())
 	}
-	answers := askAll(ctx, folder, files)
+	answers := askAll(ctx, dir, files)
 	if ctx.Err() != nil { // After a cancellation, the list of agents would be incomplete.
 		return nil, nil, context.Cause(ctx)
 	}
 	for i, name := range files {
-		path := filepath.Join(folder, name)
-		notes = append(notes, Note{Text: fmt.Sprintf("Loading resource rule from %s/%s", folder, name)})
+		path := filepath.Join(dir, name)
+		notes = append(notes, Note{Text: fmt.Sprintf("Loading resource rule from %s/%s", dir, name)})
 		if answers[i].hung {
 			notes = append(notes, Note{Text: path + " meta-data did not finish; fix or remove the agent", Warning: true, Hung: true})
 		}
-		t, said, err := parseMetadata(bytes.NewReader(answers[i].text))
+		t, output, err := parseMetadata(bytes.NewReader(answers[i].text))
 		if err != nil {
 			continue
 		}
-		for _, s := range said {
+		for _, s := range output {
 			notes = append(notes, Note{Text: s})
 		}
 		switch {
@@ -202,8 +202,8 @@ type answer struct {
 }
 
 // askAll runs the agents in parallel, so that one that hangs does not delay the others.
-func askAll(ctx context.Context, folder string, files []string) []answer {
-	return wait.Map(files, askAtOnce, func(name string) answer { return ask(ctx, filepath.Join(folder, name)) })
+func askAll(ctx context.Context, dir string, files []string) []answer {
+	return wait.Map(files, askAtOnce, func(name string) answer { return ask(ctx, filepath.Join(dir, name)) })
 }
 
 // lastMetadata holds the latest complete output of each agent, keyed by path.

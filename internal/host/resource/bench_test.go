@@ -69,7 +69,7 @@ func BenchmarkPoll(b *testing.B) {
 func BenchmarkAgent(b *testing.B) {
 	signal.Ignore(syscall.SIGHUP)
 	defer signal.Reset(syscall.SIGHUP)
-	g := Program{Folder: b.TempDir()}
+	g := Program{StateDir: b.TempDir()}
 	var before, after syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &before); err != nil {
 		b.Fatal(err)

@@ -8,11 +8,11 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// places builds the Places (nodes of the resource tree) for the children of an element. Children whose type
+// treeNodes builds the TreeNodes (nodes of the resource tree) for the children of an element. Children whose type
 // is listed in the metadata of the parent's type come first, in the order of that list. The others follow
 // in file order.
-func (b *builder) places(e conf.Element, parent *Place, at string) []*Place {
-	var all []*Place
+func (b *builder) treeNodes(e conf.Element, parent *TreeNode, at string) []*TreeNode {
+	var all []*TreeNode
 	uses := map[*Resource]int{}
 	listed := func(string) bool { return false }
 	if parent != nil {
@@ -25,7 +25,7 @@ func (b *builder) places(e conf.Element, parent *Place, at string) []*Place {
 				continue
 			}
 			for i, child := range e.All(c.Type) {
-				p, ok := b.place(child, typ, parent, uses, fmt.Sprintf("%s/%s[%d]", at, c.Type, i+1))
+				p, ok := b.treeNode(child, typ, parent, uses, fmt.Sprintf("%s/%s[%d]", at, c.Type, i+1))
 				if p != nil {
 					all = append(all, p)
 					continue
@@ -56,7 +56,7 @@ func (b *builder) places(e conf.Element, parent *Place, at string) []*Place {
 			continue
 		}
 		here := fmt.Sprintf("%s/child::*[%d]", at, i+1)
-		p, ok := b.place(child, typ, parent, uses, here)
+		p, ok := b.treeNode(child, typ, parent, uses, here)
 		if p != nil {
 			all = append(all, p)
 			continue
@@ -83,17 +83,17 @@ func (b *builder) takenBefore(typ *Type) string {
 
 // dropped records at the root of parent's resource tree that an element was left out, so that the service
 // does not start. The configuration error that was reported last is stored as the reason.
-func (b *builder) dropped(parent *Place) {
+func (b *builder) dropped(parent *TreeNode) {
 	if parent != nil {
 		top := parent.Group()
 		top.lacks = append(top.lacks, b.tree.Faults[len(b.tree.Faults)-1].Message)
 	}
 }
 
-// place builds the Place for an element and its descendants. It returns nil if the element is dropped. The
+// treeNode builds the TreeNode for an element and its descendants. It returns nil if the element is dropped. The
 // bool result is false if the element is dropped because a required attribute is missing. `uses` counts how
 // often each resource has occurred under this parent so far.
-func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Resource]int, at string) (*Place, bool) {
+func (b *builder) treeNode(e conf.Element, typ *Type, parent *TreeNode, uses map[*Resource]int, at string) (*TreeNode, bool) {
 	var r *Resource
 	b.checkAttributes(e, typ, parent == nil)
 	if ref, ok := e.Attr("ref"); ok {
@@ -109,7 +109,7 @@ func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Reso
 			b.fault(e, "ref", "%s %q is defined inside a service; move it to <resources> to reference it", typ.Name, ref)
 			b.dropped(parent)
 			return nil, true
-		case typ.MaxInstances > 0 && r.Places >= typ.MaxInstances:
+		case typ.MaxInstances > 0 && r.Uses >= typ.MaxInstances:
 			b.note("Warning: Max references exceeded for resource %s (type %s)", r.Values[0].Name, typ.Name)
 			b.fault(e, "ref", "%s %q is referenced too many times (maximum %d); %s", typ.Name, ref, typ.MaxInstances, b.takenBefore(typ))
 			if typ.Name != "ip" {
@@ -128,8 +128,8 @@ func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Reso
 			return nil, true
 		}
 	}
-	r.Places++
-	p := &Place{Resource: r, Parent: parent, path: r.FullName()}
+	r.Uses++
+	p := &TreeNode{Resource: r, Parent: parent, path: r.FullName()}
 	if parent != nil {
 		p.path = parent.path + "/" + p.path
 	}
@@ -137,14 +137,14 @@ func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Reso
 		p.path += fmt.Sprintf("#%d", uses[r])
 	}
 	b.marks(e, p)
-	p.Children = b.places(e, p, at)
+	p.Children = b.treeNodes(e, p, at)
 	p.up = p.Ordered(Up)
 	return p, true
 }
 
 // marks reads the attributes that start with two underscores, such as __independent_subtree. They apply to
-// this one use of the resource (the Place p), not to its definition.
-func (b *builder) marks(e conf.Element, p *Place) {
+// this one use of the resource (the TreeNode p), not to its definition.
+func (b *builder) marks(e conf.Element, p *TreeNode) {
 	get := func(key string) string { v, _ := e.Attr(key); return v }
 	word := get("__independent_subtree")
 	n := conf.Atoi(word)
@@ -155,10 +155,10 @@ func (b *builder) marks(e conf.Element, p *Place) {
 		p.Independent = true
 	case old:
 	case n == 2, strings.EqualFold(word, "non-critical"):
-		p.Independent, p.NonCritical = p.Resource.Places == 1, p.Resource.Places == 1
+		p.Independent, p.NonCritical = p.Resource.Uses == 1, p.Resource.Uses == 1
 		p.Resource.nonCritical = true
 	}
-	if p.Resource.Places > 1 && p.Resource.nonCritical {
+	if p.Resource.Uses > 1 && p.Resource.nonCritical {
 		b.note("Non-critical flag for %s is being cleared due to multiple references.", p.Resource.FullName())
 		p.Resource.nonCritical = false
 	}

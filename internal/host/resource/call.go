@@ -12,7 +12,7 @@ import (
 // nor the agent's metadata.
 type Call struct {
 	Group    string // full name of the service, such as service:web
-	Place    string // the resource's path in the service's tree, such as service:web/fs:data
+	Path     string `json:"Place"` // the resource's path in the service's tree, such as service:web/fs:data
 	Resource string // type:name
 	Type     string
 	Program  string      // path of the agent; empty if none is installed
@@ -34,9 +34,9 @@ type Call struct {
 	Others   int           // number of other uses of the same resource that may be active on this node
 }
 
-// call returns the Call that runs action a for the Place.
-func (p *Place) call(a Action) Call {
-	c := Call{Group: p.Group().Resource.FullName(), Place: p.Path(), Resource: p.Resource.FullName(), Type: p.Resource.Type.Name, Program: p.Resource.Type.Path,
+// call returns the Call that runs action a for the TreeNode.
+func (p *TreeNode) call(a Action) Call {
+	c := Call{Group: p.Group().Resource.FullName(), Path: p.Path(), Resource: p.Resource.FullName(), Type: p.Resource.Type.Name, Program: p.Resource.Type.Path,
 		Action: a.Name, Depth: a.Depth, Interval: a.Interval, Timeout: a.Timeout, Limit: a.limit(p.EnforceTimeouts), Addresses: p.Group().addresses()}
 	if p.EnforceTimeouts {
 		c.Timeout = 0
@@ -49,8 +49,8 @@ func (p *Place) call(a Action) Call {
 	return c
 }
 
-// addresses returns the addresses of the ip resources that are direct children of the Place.
-func (p *Place) addresses() []string {
+// addresses returns the addresses of the ip resources that are direct children of the TreeNode.
+func (p *TreeNode) addresses() []string {
 	var all []string
 	for _, c := range p.Children {
 		if c.Resource.Type.Name != "ip" {
@@ -63,8 +63,8 @@ func (p *Place) addresses() []string {
 	return all
 }
 
-// undo returns the Call that stops the Place.
-func (p *Place) undo() Call {
+// undo returns the Call that stops the TreeNode.
+func (p *TreeNode) undo() Call {
 	a, listed := p.Resource.action("stop")
 	if !listed {
 		a = Action{Name: "stop"}

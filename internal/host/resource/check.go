@@ -22,10 +22,10 @@ const (
 
 // Report is the result of a round of status checks.
 type Report struct {
-	Restart []*Place // subtrees that Repair stops and starts
-	GiveUp  []*Place // non-critical subtrees that Repair stops and leaves stopped
-	Causes  []error  // why the subtrees failed; omits start failures that Repair has already returned
-	Err     error    // why the whole group has failed, or nil
+	Restart []*TreeNode // subtrees that Repair stops and starts
+	GiveUp  []*TreeNode // non-critical subtrees that Repair stops and leaves stopped
+	Causes  []error     // why the subtrees failed; omits start failures that Repair has already returned
+	Err     error       // why the whole group has failed, or nil
 
 	final bool // Err fails the whole group; no enclosing independent subtree may absorb it
 }
@@ -45,7 +45,7 @@ func (p Report) Verdict() Verdict {
 
 // Check runs the status checks that are due for the resource at p and its descendants. The descendants of a
 // failed resource are not checked. The siblings of a failed independent subtree are still checked.
-func (r *Runner) Check(ctx context.Context, p *Place) Report {
+func (r *Runner) Check(ctx context.Context, p *TreeNode) Report {
 	w := r.watch(p)
 	switch state := r.Journal.State(p); {
 	case state == GivenUp:
@@ -83,7 +83,7 @@ func (r *Runner) Check(ctx context.Context, p *Place) Report {
 
 // judge decides how to handle a failure of p or of one of its descendants: restart the subtree, leave it
 // stopped, or pass the failure to the parent (docs/dev/rhcs/services.md, "Independent and non-critical subtrees").
-func (r *Runner) judge(p *Place, err error) Report {
+func (r *Runner) judge(p *TreeNode, err error) Report {
 	if !p.Independent {
 		return Report{Err: err}
 	}
@@ -94,21 +94,21 @@ func (r *Runner) judge(p *Place, err error) Report {
 	}
 	switch {
 	case !limited && !p.NonCritical, limited && w.restarts.within(p.Restarts, r.now()):
-		return Report{Restart: []*Place{p}, Causes: causes}
+		return Report{Restart: []*TreeNode{p}, Causes: causes}
 	case p.NonCritical:
-		return Report{GiveUp: []*Place{p}, Causes: causes}
+		return Report{GiveUp: []*TreeNode{p}, Causes: causes}
 	}
 	w.restarts = nil
 	return Report{Err: err, final: true}
 }
 
-// checked reports whether the Place has a periodic status check.
-func (p *Place) checked() bool {
+// checked reports whether the TreeNode has a periodic status check.
+func (p *TreeNode) checked() bool {
 	return slices.ContainsFunc(p.Resource.Actions, func(a Action) bool { return a.Name == "status" && a.Interval > 0 })
 }
 
-// check runs the status action of one Place if it is due. Otherwise it returns the previous result.
-func (r *Runner) check(ctx context.Context, p *Place) error {
+// check runs the status action of one TreeNode if it is due. Otherwise it returns the previous result.
+func (r *Runner) check(ctx context.Context, p *TreeNode) error {
 	w := r.watch(p)
 	a, due := w.due(p.Resource.Actions, r.now())
 	if !due {
@@ -141,7 +141,7 @@ type watch struct {
 	restarts   past              // restarts of the subtree
 }
 
-func (r *Runner) watch(p *Place) *watch {
+func (r *Runner) watch(p *TreeNode) *watch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	w := r.watches[p.Path()]
@@ -152,16 +152,16 @@ func (r *Runner) watch(p *Place) *watch {
 	return w
 }
 
-// forget deletes the check history of all Places in a group.
-func (r *Runner) forget(group *Place) {
+// forget deletes the check history of all TreeNodes in a group.
+func (r *Runner) forget(group *TreeNode) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.watches, func(place string, _ *watch) bool {
-		return place == group.Path() || strings.HasPrefix(place, group.Path()+"/")
+	maps.DeleteFunc(r.watches, func(path string, _ *watch) bool {
+		return path == group.Path() || strings.HasPrefix(path, group.Path()+"/")
 	})
 }
 
-// begin resets the errors and check timers of a Place that has just started.
+// begin resets the errors and check timers of a TreeNode that has just started.
 func (w *watch) begin(actions []Action, now time.Time) {
 	w.last, w.unrepaired, w.failures = nil, false, nil
 	for _, a := range actions {

@@ -31,7 +31,7 @@ func TestIntervals(t *testing.T) {
 }
 
 // broken has a thing fail, and the group checked.
-func (s *stage) broken(g *Place, name string) Report {
+func (s *stage) broken(g *TreeNode, name string) Report {
 	s.t.Helper()
 	s.does(name, "status", "exit 1")
 	defer s.does(name, "status", "")

@@ -2,11 +2,11 @@ package resource
 
 import ()
 
-// Change describes the effect of a new configuration on a resource or a Place
+// Change describes the effect of a new configuration on a resource or a TreeNode
 // (docs/dev/rhcs/services.md, "A new configuration").
 type Change struct {
-	Stop     bool // set in the old tree if the resource or Place must be stopped
-	Start    bool // set in the new tree if the resource or Place must be started
+	Stop     bool // set in the old tree if the resource or TreeNode must be stopped
+	Start    bool // set in the new tree if the resource or TreeNode must be started
 	Reconfig bool // set with Start if the agent's reconfig action runs instead of a restart
 }
 
@@ -28,7 +28,7 @@ func Compare(old, next *Tree) {
 		d := difference(r, n)
 		n.Change = Change{Start: d != equal, Reconfig: d == reconfigured}
 	}
-	comparePlaces(old.Groups, next.Groups)
+	compareNodes(old.Groups, next.Groups)
 }
 
 // byName returns the resources keyed by full name. If two have the same name, the first is used.
@@ -42,10 +42,10 @@ func (t *Tree) byName() map[string]*Resource {
 	return all
 }
 
-// comparePlaces compares two lists of siblings, and recurses into the Places that are kept. The
-// descendants of the other Places are stopped or started together with them.
-func comparePlaces(old, next []*Place) {
-	kept, unmatched := map[*Place]bool{}, map[string][]*Place{}
+// compareNodes compares two lists of siblings, and recurses into the TreeNodes that are kept. The
+// descendants of the other TreeNodes are stopped or started together with them.
+func compareNodes(old, next []*TreeNode) {
+	kept, unmatched := map[*TreeNode]bool{}, map[string][]*TreeNode{}
 	for _, n := range next {
 		name := n.Resource.FullName()
 		unmatched[name] = append(unmatched[name], n)
@@ -59,7 +59,7 @@ func comparePlaces(old, next []*Place) {
 		n := unmatched[name][0]
 		kept[n], unmatched[name] = true, unmatched[name][1:]
 		n.Change = n.Resource.Change
-		comparePlaces(p.Children, n.Children)
+		compareNodes(p.Children, n.Children)
 	}
 	for _, n := range next {
 		if !kept[n] {
@@ -69,11 +69,11 @@ func comparePlaces(old, next []*Place) {
 }
 
 // toStop returns the roots of the subtrees that must be stopped in an old tree, in stop order.
-func (p *Place) toStop() []*Place {
+func (p *TreeNode) toStop() []*TreeNode {
 	if p.Change.Stop {
-		return []*Place{p}
+		return []*TreeNode{p}
 	}
-	var all []*Place
+	var all []*TreeNode
 	for _, c := range p.Ordered(Down) {
 		all = append(all, c.toStop()...)
 	}
@@ -81,11 +81,11 @@ func (p *Place) toStop() []*Place {
 }
 
 // toStart returns the roots of the subtrees that must be started in a new tree, in start order.
-func (p *Place) toStart() []*Place {
+func (p *TreeNode) toStart() []*TreeNode {
 	if p.Change.Start && !p.Change.Reconfig {
-		return []*Place{p}
+		return []*TreeNode{p}
 	}
-	var all []*Place
+	var all []*TreeNode
 	for _, c := range p.Ordered(Up) {
 		all = append(all, c.toStart()...)
 	}

@@ -83,16 +83,16 @@ func (b *builder) checkActions(e conf.Element, typ *Type) {
 func (b *builder) checkChildren(parent conf.Element) {
 	for _, e := range parent.Elements() {
 		if e.Name() != "action" && b.Agents.Find(e.Name()) == nil {
-			b.fault(e, "", "unknown resource type <%s>; a service that uses it will not start%s", e.Name(), silent(Folder, e.Name()))
+			b.fault(e, "", "unknown resource type <%s>; a service that uses it will not start%s", e.Name(), silent(AgentDir, e.Name()))
 		}
 	}
 }
 
-// silent explains why a resource type is unknown although its agent file exists in `folder`. It returns a
+// silent explains why a resource type is unknown although its agent file exists in `dir`. It returns a
 // suffix for an error message, or "" if there is no such file.
-func silent(folder, typ string) string {
+func silent(dir, typ string) string {
 	for _, name := range []string{typ, typ + ".sh"} {
-		file := filepath.Join(folder, name)
+		file := filepath.Join(dir, name)
 		info, err := os.Stat(file)
 		switch {
 		case err != nil:
@@ -171,11 +171,11 @@ func (b *builder) define(e conf.Element, typ *Type, inline bool) (*Resource, boo
 	}
 	for _, a := range changed {
 		c := override(a)
-		said := c.apply(&r.Actions)
-		if said == nil && !c.all && c.timeout != nil && c.interval != nil {
+		output := c.apply(&r.Actions)
+		if output == nil && !c.all && c.timeout != nil && c.interval != nil {
 			r.Actions = append(r.Actions, c.action())
 		}
-		for _, s := range said {
+		for _, s := range output {
 			b.note("%s", s)
 		}
 	}
@@ -225,7 +225,7 @@ func (t *Type) served() bool {
 // unserved reports a fault if no agent on this node can start the resource as it is configured.
 func (b *builder) unserved(e conf.Element, typ *Type) {
 	if !typ.served() {
-		b.fault(e, "", "<%s> will not start until its agent is installed in %s%s", e.Name(), Folder, silent(Folder, e.Name()))
+		b.fault(e, "", "<%s> will not start until its agent is installed in %s%s", e.Name(), AgentDir, silent(AgentDir, e.Name()))
 		return
 	}
 	if typ.Path != "" {

@@ -48,9 +48,9 @@ func Diff(agents Agents, before, after *conf.Document) []conf.Change {
 
 // names returns the full names of the resources in the given subtrees, in the given order. The service
 // itself is omitted, because its agent does nothing.
-func names(places []*Place, order Order) []string {
+func names(nodes []*TreeNode, order Order) []string {
 	var all []string
-	for _, p := range places {
+	for _, p := range nodes {
 		below := names(p.Ordered(order), order)
 		var own []string
 		if p.Parent != nil {

@@ -113,14 +113,14 @@ func (l *ledger) do(_ context.Context, c Call) error {
 		return nil
 	}
 	l.done[c.Action] = append(l.done[c.Action], c.Resource)
-	parent := c.Place[:strings.LastIndex(c.Place, "/")]
-	if l.up[c.Place] == (c.Action == "start") {
-		l.t.Errorf("%s of %s, which was done", c.Action, c.Place)
+	parent := c.Path[:strings.LastIndex(c.Path, "/")]
+	if l.up[c.Path] == (c.Action == "start") {
+		l.t.Errorf("%s of %s, which was done", c.Action, c.Path)
 	}
 	if strings.Contains(parent, "/") && !l.up[parent] {
-		l.t.Errorf("%s of %s while %s does not run", c.Action, c.Place, parent)
+		l.t.Errorf("%s of %s while %s does not run", c.Action, c.Path, parent)
 	}
-	l.up[c.Place] = c.Action == "start"
+	l.up[c.Path] = c.Action == "start"
 	return nil
 }
 
@@ -207,10 +207,10 @@ func TestUpdateDoesWhatDiffSays(t *testing.T) {
 				}
 			}
 		}
-		did, said := strings.Join(words, "; "), ""
+		did, output := strings.Join(words, "; "), ""
 		for _, c := range Diff(agents, document(t, before), document(t, after)) {
 			if strings.HasPrefix(c.Text, "stops ") || strings.HasPrefix(c.Text, "starts ") {
-				said = c.Text
+				output = c.Text
 				if c.Effect == conf.Whole {
 					whole++
 				} else {
@@ -218,11 +218,11 @@ func TestUpdateDoesWhatDiffSays(t *testing.T) {
 				}
 			}
 		}
-		if said == "" {
+		if output == "" {
 			nothing++
 		}
-		if said != did {
-			t.Errorf("it is said that an update %s; what it did: %s", said, did)
+		if output != did {
+			t.Errorf("it is said that an update %s; what it did: %s", output, did)
 		}
 		if up := l.running(); len(up) != len(same) {
 			t.Errorf("%q run; want %d", up, len(same))

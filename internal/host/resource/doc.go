@@ -1,8 +1,8 @@
 // Package resource builds the resource tree of each <service> in cluster.conf, and runs the resource agents
 // that start, check and stop it (see docs/dev/rhcs/services.md).
 //
-// A Resource is a definition, such as fs:data. A Place is a node of the tree: one use of a resource. A
-// group is a top-level Place with its descendants, usually a service. The Journal records which Places
+// A Resource is a definition, such as fs:data. A TreeNode is a node of the tree: one use of a resource. A
+// group is a top-level TreeNode with its descendants, usually a service. The Journal records which TreeNodes
 // may be running on this node.
 //
 // A tree is built from the agents' metadata (Agents), which may differ from node to node, and from the

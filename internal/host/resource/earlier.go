@@ -19,10 +19,10 @@ import (
 
 // note returns the path of the file that records the running agent of a resource.
 func (g Program) note(resource string) string {
-	if g.Folder == "" {
+	if g.StateDir == "" {
 		return os.DevNull
 	}
-	return filepath.Join(g.Folder, fileName(resource))
+	return filepath.Join(g.StateDir, fileName(resource))
 }
 
 // become is a shell script that writes its process ID to the note and then execs the agent. Killing cmand
@@ -52,8 +52,8 @@ const refusal = "refused"
 // noted returns the command that runs an agent through the shell script `become`. It uses bash, because
 // Debian's sh would drop environment variables such as OCF_RESKEY_data-dir.
 func (g Program) noted(resource, path string, args []string) []string {
-	if g.Folder != "" {
-		_ = os.MkdirAll(g.Folder, 0o700)
+	if g.StateDir != "" {
+		_ = os.MkdirAll(g.StateDir, 0o700)
 	}
 	return append([]string{"/bin/bash", "-c", become, g.note(resource), path}, args...)
 }
@@ -66,7 +66,7 @@ func (g Program) refused(resource string) bool {
 
 // ended removes the note after the agent has exited.
 func (g Program) ended(resource string) {
-	if g.Folder != "" {
+	if g.StateDir != "" {
 		// A failure is harmless, because a leftover note names a process that has exited.
 		_ = os.Remove(g.note(resource))
 	}

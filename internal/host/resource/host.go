@@ -105,7 +105,7 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 	}
 	if len(p.unserved) > 0 {
 		return fmt.Errorf("%w: %w", &AgentError{Call: Call{Resource: name, Action: "start"}, Code: notInstalled,
-			Cause: fmt.Sprintf("no agent for <%s> is installed in %s", strings.Join(p.unserved, ">, <"), Folder)}, cluster.ErrUnstarted)
+			Cause: fmt.Sprintf("no agent for <%s> is installed in %s", strings.Join(p.unserved, ">, <"), AgentDir)}, cluster.ErrUnstarted)
 	}
 	// Refuse to start a group from which invalid elements were dropped. Otherwise a script could run
 	// without its file system.
@@ -269,7 +269,7 @@ func (h *Host) follows(g *hostGroup, name string, r *reading) bool {
 
 // missing returns a resource at or below p that should be running but was never started, or nil. Independent
 // subtrees are skipped unless `all` is set.
-func (h *Host) missing(p *Place, all bool) *Place {
+func (h *Host) missing(p *TreeNode, all bool) *TreeNode {
 	switch state := h.runner.Journal.State(p); {
 	case state == GivenUp, p.Independent && !all:
 		return nil
@@ -285,7 +285,7 @@ func (h *Host) missing(p *Place, all bool) *Place {
 }
 
 // group returns a group by its full name, or nil.
-func (t *Tree) group(name string) *Place { return t.named[name] }
+func (t *Tree) group(name string) *TreeNode { return t.named[name] }
 
 // whole reports whether a group has all its agents, and none of its elements was dropped as invalid. It
 // returns true for an unknown group.

@@ -534,7 +534,7 @@ func TestHostForgetsWhatWasRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			h := NewHost(Program{Folder: t.TempDir()}.Run, j)
+			h := NewHost(Program{StateDir: t.TempDir()}.Run, j)
 			h.Agents = func(context.Context) (Agents, error) { return Shipped(cluster.Release318) }
 			text := `<cluster name="c" config_version="1"><rm><service name="s">` + c.resource + `</service></rm></cluster>`
 			wants(t, "start", h.Start(t.Context(), text, "service:s"), c.want)

@@ -58,7 +58,7 @@ func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cl
 	if p == nil {
 		return cluster.Health{OK: true}, nil // the group was removed, and is about to be stopped
 	}
-	found, err := h.look(ctx, g, name, p)
+	found, err := h.checkGroup(ctx, g, name, p)
 	if err != nil {
 		return unwell(name, err), nil
 	}
@@ -78,10 +78,10 @@ func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cl
 	return health, nil
 }
 
-// look checks all Places of a group. A Place that was never started fails its independent subtree. Outside
-// such a subtree, a Place that was never started indicates an interrupted start, which is resumed before
+// checkGroup checks all TreeNodes of a group. A TreeNode that was never started fails its independent subtree. Outside
+// such a subtree, a TreeNode that was never started indicates an interrupted start, which is resumed before
 // the checks run.
-func (h *Host) look(ctx context.Context, g *hostGroup, name string, p *Place) (Report, error) {
+func (h *Host) checkGroup(ctx context.Context, g *hostGroup, name string, p *TreeNode) (Report, error) {
 	if m := h.missing(p, false); m != nil {
 		h.Note(name, m.Resource.FullName()+" was never started: resuming the start")
 		check := g.check

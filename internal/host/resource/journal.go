@@ -21,7 +21,7 @@ import (
 // successfully. The file therefore shows whether the group may be running here, and with which agents and
 // attributes, regardless of the current cluster.conf. A restarted daemon continues from the journal.
 type Journal struct {
-	folder string // directory of the files; if empty, nothing is written
+	dir string // directory of the files; if empty, nothing is written
 
 	mu     sync.Mutex
 	groups map[string][]*Record // keyed by the group's full name; in a valid start order
@@ -29,10 +29,10 @@ type Journal struct {
 	disk   atomicfile.Disk
 }
 
-// Record is the journal entry for one Place.
+// Record is the journal entry for one TreeNode.
 type Record struct {
 	State State
-	Undo  Call // stops the Place, using the agent and attributes that it was started with
+	Undo  Call // stops the TreeNode, using the agent and attributes that it was started with
 }
 
 const (
@@ -51,16 +51,16 @@ func fileName(name string) string {
 
 // OpenJournal reads the journal in the given directory, and creates the directory if necessary. A reboot must
 // clear the directory, as it does below /run. If folder is "", the journal is kept only in memory.
-func OpenJournal(folder string) (*Journal, error) {
-	j := &Journal{folder: folder, groups: map[string][]*Record{}}
-	if folder == "" {
+func OpenJournal(dir string) (*Journal, error) {
+	j := &Journal{dir: dir, groups: map[string][]*Record{}}
+	if dir == "" {
 		return j, nil
 	}
 	// The directory is private, because attributes may contain secrets.
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	files, err := os.ReadDir(folder)
+	files, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -73,13 +73,13 @@ func OpenJournal(folder string) (*Journal, error) {
 		if err != nil {
 			return nil, fmt.Errorf("journal %s: %v", f.Name(), err)
 		}
-		text, err := os.ReadFile(filepath.Join(folder, f.Name()))
+		text, err := os.ReadFile(filepath.Join(dir, f.Name()))
 		if err != nil {
 			return nil, err
 		}
 		var records []*Record
 		if err := json.Unmarshal(text, &records); err != nil {
-			return nil, fmt.Errorf("%s: %v; stop the resources of %s manually, then remove the file", filepath.Join(folder, f.Name()), err, group)
+			return nil, fmt.Errorf("%s: %v; stop the resources of %s manually, then remove the file", filepath.Join(dir, f.Name()), err, group)
 		}
 		j.groups[group] = records
 	}
@@ -93,7 +93,7 @@ func (j *Journal) Groups() []string {
 	return slices.Sorted(maps.Keys(j.groups))
 }
 
-// Records returns the records of a group's Places that may be running, in a valid start order.
+// Records returns the records of a group's TreeNodes that may be running, in a valid start order.
 func (j *Journal) Records(group string) []Record {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -104,8 +104,8 @@ func (j *Journal) Records(group string) []Record {
 	return all
 }
 
-// State returns the state of a Place. A Place without a record is Stopped.
-func (j *Journal) State(p *Place) State {
+// State returns the state of a TreeNode. A TreeNode without a record is Stopped.
+func (j *Journal) State(p *TreeNode) State {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if r := j.find(p.Group().Resource.FullName(), p.Path()); r != nil {
@@ -114,30 +114,30 @@ func (j *Journal) State(p *Place) State {
 	return Stopped
 }
 
-// knows reports whether the journal has a record for the Place of a call.
+// knows reports whether the journal has a record for the TreeNode of a call.
 func (j *Journal) knows(c Call) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.find(c.Group, c.Place) != nil
+	return j.find(c.Group, c.Path) != nil
 }
 
-func (j *Journal) find(group, place string) *Record {
+func (j *Journal) find(group, path string) *Record {
 	for _, r := range j.groups[group] {
-		if r.Undo.Place == place {
+		if r.Undo.Path == path {
 			return r
 		}
 	}
 	return nil
 }
 
-// others returns the stop calls of the other Places that may be running the same resource as c.
+// others returns the stop calls of the other TreeNodes that may be running the same resource as c.
 func (j *Journal) others(c Call) []Call {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	var others []Call
 	for _, records := range j.groups {
 		for _, r := range records {
-			if r.Undo.Resource == c.Resource && r.Undo.Place != c.Place && r.State != GivenUp {
+			if r.Undo.Resource == c.Resource && r.Undo.Path != c.Path && r.State != GivenUp {
 				others = append(others, r.Undo)
 			}
 		}
@@ -145,34 +145,34 @@ func (j *Journal) others(c Call) []Call {
 	return others
 }
 
-// holds reports whether another Place uses the same instance of the resource as c, so that a stop would
-// affect that Place too. Two exports are the same instance only if their paths are equal. Two programs
+// holds reports whether another TreeNode uses the same instance of the resource as c, so that a stop would
+// affect that TreeNode too. Two exports are the same instance only if their paths are equal. Two programs
 // are the same only if their service names are equal, because a script may run one instance per service.
 func (j *Journal) holds(c Call) bool {
 	part := func(c Call) string { return cmp.Or(c.attr("path"), c.attr("service_name")) }
 	return slices.ContainsFunc(j.others(c), func(other Call) bool { return part(other) == part(c) })
 }
 
-// asStarted returns the stop call c with the agent, attributes and addresses that its Place was started
+// asStarted returns the stop call c with the agent, attributes and addresses that its TreeNode was started
 // with. It sets Started if that start succeeded.
 func (j *Journal) asStarted(c Call) Call {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if r := j.find(c.Group, c.Place); r != nil {
+	if r := j.find(c.Group, c.Path); r != nil {
 		c.Program, c.Attrs, c.Addresses, c.Started = r.Undo.Program, r.Undo.Attrs, r.Undo.Addresses, r.Undo.Started
 	}
 	return c
 }
 
-// before is called ahead of each agent call. For a start or stop, it records the Place as Failed.
+// before is called ahead of each agent call. For a start or stop, it records the TreeNode as Failed.
 // Journal.after later replaces that state with the result, so if the daemon dies in between, the next daemon
-// finds the Place Failed. `undo` is the call that stops the Place.
+// finds the TreeNode Failed. `undo` is the call that stops the TreeNode.
 func (j *Journal) before(c, undo Call) error {
 	if c.Action != "start" && c.Action != "stop" {
 		return nil
 	}
 	return j.change(c.Group, func() {
-		r := j.find(c.Group, c.Place)
+		r := j.find(c.Group, c.Path)
 		switch {
 		case r != nil && c.Action == "start":
 			*r = Record{Failed, undo}
@@ -200,13 +200,13 @@ func (j *Journal) after(c, undo Call, worked bool) error {
 	return j.put(undo, to)
 }
 
-// put sets the state of a Place. A stopped Place is recorded as Failed while any of its descendants may
+// put sets the state of a TreeNode. A stopped TreeNode is recorded as Failed while any of its descendants may
 // be running.
 func (j *Journal) put(undo Call, to State) error {
 	return j.change(undo.Group, func() {
 		records := j.groups[undo.Group]
-		below := slices.ContainsFunc(records, func(r *Record) bool { return strings.HasPrefix(r.Undo.Place, undo.Place+"/") })
-		r := j.find(undo.Group, undo.Place)
+		below := slices.ContainsFunc(records, func(r *Record) bool { return strings.HasPrefix(r.Undo.Path, undo.Path+"/") })
+		r := j.find(undo.Group, undo.Path)
 		switch {
 		case to == Stopped && below && r != nil:
 			r.State = Failed
@@ -220,8 +220,8 @@ func (j *Journal) put(undo Call, to State) error {
 	})
 }
 
-// seen changes the state of a Place from Failed to Started, after a check has found it running.
-func (j *Journal) seen(p *Place) error {
+// seen changes the state of a TreeNode from Failed to Started, after a check has found it running.
+func (j *Journal) seen(p *TreeNode) error {
 	if j.State(p) != Failed {
 		return nil
 	}
@@ -232,10 +232,10 @@ func (j *Journal) seen(p *Place) error {
 // arrange sorts the records of a group in the order of its tree. An update may start a file system after
 // the script that uses it, and a daemon that has only the journal stops resources in reverse record
 // order.
-func (j *Journal) arrange(group *Place) error {
+func (j *Journal) arrange(group *TreeNode) error {
 	turn := map[string]int{}
-	var add func(p *Place)
-	add = func(p *Place) {
+	var add func(p *TreeNode)
+	add = func(p *TreeNode) {
 		turn[p.Path()] = len(turn)
 		for _, c := range slices.Backward(p.Ordered(Down)) {
 			add(c)
@@ -244,7 +244,7 @@ func (j *Journal) arrange(group *Place) error {
 	add(group)
 	name := group.Resource.FullName()
 	return j.change(name, func() {
-		slices.SortStableFunc(j.groups[name], func(a, b *Record) int { return turn[a.Undo.Place] - turn[b.Undo.Place] })
+		slices.SortStableFunc(j.groups[name], func(a, b *Record) int { return turn[a.Undo.Path] - turn[b.Undo.Path] })
 	})
 }
 
@@ -257,10 +257,10 @@ func (j *Journal) change(group string, do func()) error {
 	if len(records) == 0 {
 		delete(j.groups, group)
 	}
-	if j.folder == "" {
+	if j.dir == "" {
 		return nil
 	}
-	path := filepath.Join(j.folder, fileName(group)+suffix)
+	path := filepath.Join(j.dir, fileName(group)+suffix)
 	if len(records) == 0 {
 		if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
 			return err

@@ -10,21 +10,21 @@ import (
 
 const (
 	textSuffix = ".conf"
-	// inForce is the base name of the file that holds the latest cluster.conf. It cannot clash with the
+	// activeConfigName is the base name of the file that holds the latest cluster.conf. It cannot clash with the
 	// file of a group (a resource tree such as service:web), because every group name contains a colon.
-	inForce = "cluster"
+	activeConfigName = "cluster"
 )
 
 // keepText stores the cluster.conf text that a group runs with, until the node reboots. Groups with the
 // same text share one file through hard links.
 func (j *Journal) keepText(group, text string) error {
-	if j.folder == "" {
+	if j.dir == "" {
 		return nil
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	latest := filepath.Join(j.folder, inForce+textSuffix)
-	if err := os.MkdirAll(j.folder, 0o700); err != nil {
+	latest := filepath.Join(j.dir, activeConfigName+textSuffix)
+	if err := os.MkdirAll(j.dir, 0o700); err != nil {
 		return err
 	}
 	if _, err := os.Stat(latest); err != nil || j.latest != text {
@@ -53,14 +53,14 @@ func (j *Journal) keepText(group, text string) error {
 func (j *Journal) tidy(files []os.DirEntry) error {
 	for _, f := range files {
 		if strings.HasPrefix(f.Name(), ".") {
-			if err := os.Remove(filepath.Join(j.folder, f.Name())); err != nil {
+			if err := os.Remove(filepath.Join(j.dir, f.Name())); err != nil {
 				return err
 			}
 			continue
 		}
 		name, ok := strings.CutSuffix(f.Name(), textSuffix)
 		group, err := url.PathUnescape(name)
-		if !ok || err != nil || name == inForce || j.groups[group] != nil {
+		if !ok || err != nil || name == activeConfigName || j.groups[group] != nil {
 			continue
 		}
 		if err := j.dropText(group); err != nil {
@@ -71,12 +71,12 @@ func (j *Journal) tidy(files []os.DirEntry) error {
 }
 
 func (j *Journal) textOf(group string) string {
-	return filepath.Join(j.folder, fileName(group)+textSuffix)
+	return filepath.Join(j.dir, fileName(group)+textSuffix)
 }
 
 // text returns the cluster.conf text that keepText stored for a group, or "" if there is none.
 func (j *Journal) text(group string) string {
-	if j.folder == "" {
+	if j.dir == "" {
 		return ""
 	}
 	text, _ := os.ReadFile(j.textOf(group)) // on error, the caller uses the active configuration
@@ -85,7 +85,7 @@ func (j *Journal) text(group string) string {
 
 // dropText removes the cluster.conf text that keepText stored for a group.
 func (j *Journal) dropText(group string) error {
-	if j.folder == "" {
+	if j.dir == "" {
 		return nil
 	}
 	if err := os.Remove(j.textOf(group)); !errors.Is(err, os.ErrNotExist) {

@@ -42,7 +42,7 @@ func (s *hosted) dies(at int, do func() error) bool {
 		}
 		return nil
 	}}
-	run := Program{Folder: s.dir + "/under way"}.Run
+	run := Program{StateDir: s.dir + "/under way"}.Run
 	defer func() {
 		s.Journal.disk, s.Do = atomicfile.Disk{}, run
 	}()
@@ -220,7 +220,7 @@ func TestAgentGetsAnyName(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := Call{Resource: "thing:a", Type: "thing", Action: "start", Program: agent, Attrs: []conf.Attr{{Key: "data-dir", Value: "/srv/a b"}}}
-	if err := (Program{Folder: t.TempDir()}).Run(t.Context(), c); err != nil {
+	if err := (Program{StateDir: t.TempDir()}).Run(t.Context(), c); err != nil {
 		t.Error(err)
 	}
 }

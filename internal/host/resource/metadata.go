@@ -138,8 +138,8 @@ func parseMetadata(r io.Reader) (t *Type, notes []string, err error) {
 		if a.Interval != nil {
 			c.interval = new(max(*seconds(a.Interval), 1))
 		}
-		if said := c.apply(&t.Actions); said != nil {
-			notes = append(notes, said...)
+		if output := c.apply(&t.Actions); output != nil {
+			notes = append(notes, output...)
 		} else {
 			t.Actions = append(t.Actions, c.action())
 		}

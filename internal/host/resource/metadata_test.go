@@ -64,15 +64,15 @@ func TestInstalled(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	says := func(name string) string { return "#!/bin/sh\necho '<resource-agent name=\"" + name + "\"/>'; exit 1\n" }
-	write("b.sh", says("Beta"), 0o755)
-	write("a", says("alpha"), 0o700)
-	write("old~", says("old"), 0o755)
-	write("c.rpmnew", says("gamma"), 0o755)
-	write("plain", says("plain"), 0o644)
+	is := func(name string) string { return "#!/bin/sh\necho '<resource-agent name=\"" + name + "\"/>'; exit 1\n" }
+	write("b.sh", is("Beta"), 0o755)
+	write("a", is("alpha"), 0o700)
+	write("old~", is("old"), 0o755)
+	write("c.rpmnew", is("gamma"), 0o755)
+	write("plain", is("plain"), 0o644)
 	write("mute", "#!/bin/sh\n", 0o755)
 	write("broken", "#!/bin/sh\necho '<resource-agent'\n", 0o755)
-	write("action.sh", says("action"), 0o755)
+	write("action.sh", is("action"), 0o755)
 	write("floods", "#!/bin/sh\nyes\n", 0o755)
 	write("fence_scsi_check_hardreboot", "#!/bin/sh\ntouch "+dir+"/reset\n", 0o755)
 	agents, notes, err := Installed(context.Background(), dir)
@@ -101,7 +101,7 @@ func TestInstalled(t *testing.T) {
 			t.Errorf("%+v is not said; notes %+v", want, notes)
 		}
 	}
-	write("d.sh", says("ALPHA"), 0o755)
+	write("d.sh", is("ALPHA"), 0o755)
 	agents, notes, err = Installed(context.Background(), dir)
 	if err != nil || len(agents) != 2 || !slices.ContainsFunc(notes, func(n Note) bool { return n.Warning && strings.HasSuffix(n.Text, ": Duplicate") }) {
 		t.Errorf("with a duplicate %d agents, %v, notes %+v; want 2, and that it is said", len(agents), err, notes)

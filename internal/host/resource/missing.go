@@ -34,7 +34,7 @@ func (t *Tree) Missing(root, service string) (missing []MissingProgram) {
 		return nil
 	}
 	for _, name := range group.unserved {
-		missing = append(missing, MissingProgram{Problem: fmt.Sprintf("no agent for <%s> is installed in %s or %s/resource.d", name, Folder, heartbeatRoot)})
+		missing = append(missing, MissingProgram{Problem: fmt.Sprintf("no agent for <%s> is installed in %s or %s/resource.d", name, AgentDir, heartbeatRoot)})
 	}
 	for _, p := range inStartOrder(group.Children) {
 		if why := p.Resource.Type.MissingOCF(root); why != "" {
@@ -56,7 +56,7 @@ func (t *Tree) mountsPath(root, file string) bool {
 	if !filepath.IsAbs(target) {
 		target = filepath.Join(filepath.Dir(file), target)
 	}
-	return slices.ContainsFunc(inStartOrder(t.Groups), func(p *Place) bool {
+	return slices.ContainsFunc(inStartOrder(t.Groups), func(p *TreeNode) bool {
 		dir, mounts := p.Attr("mountpoint")
 		dir = filepath.Clean(dir) + "/"
 		return mounts && (strings.HasPrefix(file, dir) || strings.HasPrefix(target, dir))

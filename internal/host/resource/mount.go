@@ -48,7 +48,7 @@ func (t *task) mount() error {
 		}
 		return t.detach(v)
 	}
-	own, other, err := t.look(v)
+	own, other, err := t.inspectMount(v)
 	if err != nil {
 		return err
 	}
@@ -159,28 +159,28 @@ func (t *task) noteOfMount() string { return t.note("mounted " + t.call.Resource
 // If the record cannot be written, the mount is later identified by its device name.
 func (t *task) keep(mounts []string) {
 	switch {
-	case t.Folder == "":
+	case t.StateDir == "":
 	case len(mounts) == 0:
 		_ = os.Remove(t.noteOfMount())
 	default:
-		_ = os.MkdirAll(t.Folder, 0o700)
+		_ = os.MkdirAll(t.StateDir, 0o700)
 		_ = os.WriteFile(t.noteOfMount(), []byte(mounts[len(mounts)-1]), 0o600)
 	}
 }
 
 // noted returns the recorded identity of the resource's own mount (see task.keep), or "" if there is none.
 func (t *task) noted() string {
-	if t.Folder == "" {
+	if t.StateDir == "" {
 		return ""
 	}
 	text, _ := os.ReadFile(t.noteOfMount())
 	return string(text)
 }
 
-// look examines the volume's mount point. `own` reports whether the volume is mounted there. `other` reports
+// inspectMount examines the volume's mount point. `own` reports whether the volume is mounted there. `other` reports
 // whether the topmost mount is a different one, such as an administrator's, which must not be touched. If
 // both are true, that different mount covers the volume.
-func (t *task) look(v volume) (own, other bool, err error) {
+func (t *task) inspectMount(v volume) (own, other bool, err error) {
 	all, err := t.mounts(v)
 	if err != nil || len(all) == 0 {
 		return false, false, err
@@ -322,7 +322,7 @@ func (t *task) repair(v volume) error {
 func (t *task) detach(v volume) error {
 	last := ""
 	for step := range 2 * unmounts {
-		own, other, err := t.look(v) // trust the mount table, not the exit status of umount
+		own, other, err := t.inspectMount(v) // trust the mount table, not the exit status of umount
 		switch {
 		case err != nil:
 			return err
@@ -419,7 +419,7 @@ func (t *task) holdsStorage() bool {
 	// Use a new context, because the context of the stop may have expired.
 	t.ctx, cancel = context.WithTimeout(context.Background(), unmountPause)
 	defer cancel()
-	own, _, err := t.look(v)
+	own, _, err := t.inspectMount(v)
 	return own || err != nil
 }
 

@@ -20,7 +20,7 @@ func mysql(t *task) ([]conf.Attr, error) {
 	params := []conf.Attr{{Key: "additional_parameters", Value: words(options)},
 		{Key: "pid", Value: t.pidFile()}}
 	file := t.attr("config_file")
-	said, err := t.run("my_print_defaults", "--defaults-file="+file, "mysqld", "server", "mariadb", "mariadbd", "mysqld_safe")
+	output, err := t.run("my_print_defaults", "--defaults-file="+file, "mysqld", "server", "mariadb", "mariadbd", "mysqld_safe")
 	if err != nil {
 		if t.call.Action == "start" {
 			return nil, t.refuse(6, "cannot read %s: %v", file, err)
@@ -28,7 +28,7 @@ func mysql(t *task) ([]conf.Attr, error) {
 		return params, nil // the pid file is enough for a stop or a status check
 	}
 	set := map[string]string{}
-	for option := range strings.Lines(said + "\n" + strings.Join(strings.Fields(options), "\n")) {
+	for option := range strings.Lines(output + "\n" + strings.Join(strings.Fields(options), "\n")) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(option), "--"), "=")
 		set[strings.ReplaceAll(name, "_", "-")] = value
 	}

@@ -232,7 +232,7 @@ func (t *task) ocf(h heartbeat, action string) error {
 	provider := cmp.Or(h.provider, "heartbeat")
 	agent := filepath.Join(root, "resource.d", provider, h.agent)
 	if _, err := os.Stat(agent); err != nil {
-		return t.refuse(notInstalled, "no agent for %s is installed in %s, and %s is missing; install resource-agents", t.call.Type, Folder, h)
+		return t.refuse(notInstalled, "no agent for %s is installed in %s, and %s is missing; install resource-agents", t.call.Type, AgentDir, h)
 	}
 	if err := os.MkdirAll("/run/resource-agents", 0o755); err != nil {
 		return t.fail(1, "%v", err)

@@ -18,12 +18,12 @@ const maxLevel = 100
 // metadata of p's type are sorted by level. The other children come after them for Up, and before them for
 // Down. A type that has a level for only one direction is omitted in the other. The caller must not modify
 // the result.
-func (p *Place) Ordered(order Order) []*Place {
+func (p *TreeNode) Ordered(order Order) []*TreeNode {
 	if order == Up && p.up != nil {
 		return p.up
 	}
 	rules := p.Resource.Type
-	var plain, levelled []*Place
+	var plain, levelled []*TreeNode
 	for _, c := range p.Children {
 		if rule := rules.child(c.Resource.Type.Name); rule == nil || rule.Start == 0 && rule.Stop == 0 {
 			plain = append(plain, c)
@@ -35,7 +35,7 @@ func (p *Place) Ordered(order Order) []*Place {
 				if order == Down && rule.Stop != level || order != Down && rule.Start != level {
 					continue
 				}
-				same := slices.DeleteFunc(slices.Clone(p.Children), func(c *Place) bool { return c.Resource.Type.Name != rule.Type })
+				same := slices.DeleteFunc(slices.Clone(p.Children), func(c *TreeNode) bool { return c.Resource.Type.Name != rule.Type })
 				if order == Down {
 					slices.Reverse(same)
 				}
@@ -51,7 +51,7 @@ func (p *Place) Ordered(order Order) []*Place {
 }
 
 // GroupsIn returns the top-level resources, such as services, in cluster.conf order, or in reverse for Down.
-func (t *Tree) GroupsIn(order Order) []*Place {
+func (t *Tree) GroupsIn(order Order) []*TreeNode {
 	groups := slices.Clone(t.Groups)
 	if order == Down {
 		slices.Reverse(groups)
@@ -61,7 +61,7 @@ func (t *Tree) GroupsIn(order Order) []*Place {
 
 // Plan lists, in order, the resources whose agents would run an action on p: start and stop cover p's whole
 // subtree, reconfig only p. It assumes that every agent succeeds.
-func (p *Place) Plan(action string) (names []string) {
+func (p *TreeNode) Plan(action string) (names []string) {
 	if action == "stop" {
 		for _, c := range p.Ordered(Down) {
 			names = append(names, c.Plan(action)...)

@@ -11,10 +11,10 @@ import (
 
 // keyed is a second, naive version of Ordered: siblings sorted by what the
 // reference's table says of each (docs/dev/rhcs/services.md, "Order").
-func keyed(p *Place, order Order) []*Place {
+func keyed(p *TreeNode, order Order) []*TreeNode {
 	type entry struct {
-		place *Place
-		key   []int
+		node *TreeNode
+		key  []int
 	}
 	var all []entry
 	for i, c := range p.Children {
@@ -41,11 +41,11 @@ func keyed(p *Place, order Order) []*Place {
 		}
 	}
 	slices.SortFunc(all, func(a, b entry) int { return slices.Compare(a.key, b.key) })
-	var places []*Place
+	var nodes []*TreeNode
 	for _, e := range all {
-		places = append(places, e.place)
+		nodes = append(nodes, e.node)
 	}
-	return places
+	return nodes
 }
 
 // corpus returns the files of testdata/conf, and those from the field if
@@ -69,7 +69,7 @@ func corpus(t *testing.T) []string {
 
 // Whole files give an order that follows the rules, and all that starts stops.
 func TestOrderOverTheCorpus(t *testing.T) {
-	agents, groups, places := shippedTypes(t), 0, 0
+	agents, groups, uses := shippedTypes(t), 0, 0
 	for _, file := range corpus(t) {
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -83,18 +83,18 @@ func TestOrderOverTheCorpus(t *testing.T) {
 			tree := Reader{Agents: agents, Strict: strict}.Read(draft.Root())
 			groups += len(tree.Groups)
 			for _, g := range tree.Groups {
-				places += checkOrder(t, file, g)
+				uses += checkOrder(t, file, g)
 			}
 		}
 	}
-	if groups < 24 || places < 70 {
-		t.Errorf("only %d groups with %d places were read", groups, places)
+	if groups < 24 || uses < 70 {
+		t.Errorf("only %d groups with %d places were read", groups, uses)
 	}
 }
 
 // checkOrder compares both versions for a place and all below it, and counts
 // them.
-func checkOrder(t *testing.T, file string, p *Place) int {
+func checkOrder(t *testing.T, file string, p *TreeNode) int {
 	for _, order := range []Order{Up, Down, Partial} {
 		got, want := p.Ordered(order), keyed(p, order)
 		if !slices.Equal(got, want) {
@@ -114,9 +114,9 @@ func checkOrder(t *testing.T, file string, p *Place) int {
 // A type with a level for one way only is left out of the other.
 func TestHalfALevel(t *testing.T) {
 	up, down, both := &Type{Name: "up"}, &Type{Name: "down"}, &Type{Name: "both"}
-	parent := &Place{Resource: &Resource{Type: &Type{Children: []ChildType{{Type: "both", Start: 2, Stop: 2}, {Type: "up", Start: 1}, {Type: "down", Stop: 1}}}}}
+	parent := &TreeNode{Resource: &Resource{Type: &Type{Children: []ChildType{{Type: "both", Start: 2, Stop: 2}, {Type: "up", Start: 1}, {Type: "down", Stop: 1}}}}}
 	for _, typ := range []*Type{both, up, down} {
-		parent.Children = append(parent.Children, &Place{Resource: &Resource{Type: typ}, Parent: parent})
+		parent.Children = append(parent.Children, &TreeNode{Resource: &Resource{Type: typ}, Parent: parent})
 	}
 	for order, want := range map[Order]string{Up: "up: both:", Down: "down: both:"} {
 		if got := shape(parent.Ordered(order)); got != want {

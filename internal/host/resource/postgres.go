@@ -23,7 +23,7 @@ const (
 // which reads the file exactly as the server will.
 func postgres(t *task) ([]conf.Attr, error) {
 	file := t.attr("config_file")
-	data, options := dataFolder(t.attr("postmaster_options"))
+	data, options := dataDir(t.attr("postmaster_options"))
 	if _, err := t.file(data + "/PG_VERSION"); err != nil && file != "" {
 		data = filepath.Dir(file) // initdb puts the configuration file in the data directory
 	}
@@ -43,8 +43,8 @@ func postgres(t *task) ([]conf.Attr, error) {
 	return append(params, conf.Attr{Key: "start_opt", Value: strings.Join(options, " ")}), nil
 }
 
-// dataFolder splits the server's options into the data directory (-D) and the remaining options.
-func dataFolder(options string) (data string, rest []string) {
+// dataDir splits the server's options into the data directory (-D) and the remaining options.
+func dataDir(options string) (data string, rest []string) {
 	words := strings.Fields(options)
 	for i := 0; i < len(words); i++ {
 		switch dir, joined := strings.CutPrefix(words[i], "-D"); {

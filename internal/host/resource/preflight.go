@@ -16,7 +16,7 @@ import (
 // preflight predicts whether this node can start the resources that a configuration update adds to or
 // restarts in a running service. It returns the first obstacle, or "". `group` must belong to the new tree,
 // and Compare must have marked that tree.
-func preflight(group *Place) string {
+func preflight(group *TreeNode) string {
 	// A resource can provide what a later one needs: a file system may hold a script, and a script may bring
 	// up an interface. Only what is certain to be missing is reported. The exception is smbd, which is
 	// checked regardless of the earlier resources.
@@ -72,7 +72,7 @@ func hostAddressConflicts(ctx context.Context, old, next *Tree) (conflicts []str
 }
 
 // serviceAddress returns the address of an ip resource, or the zero Addr.
-func (p *Place) serviceAddress() netip.Addr {
+func (p *TreeNode) serviceAddress() netip.Addr {
 	if p.Resource.Type.Name != "ip" {
 		return netip.Addr{}
 	}
@@ -81,9 +81,9 @@ func (p *Place) serviceAddress() netip.Addr {
 	return ip.Unmap()
 }
 
-// inStartOrder lists the Places and their descendants.
-func inStartOrder(places []*Place) (all []*Place) {
-	for _, p := range places {
+// inStartOrder lists the TreeNodes and their descendants.
+func inStartOrder(nodes []*TreeNode) (all []*TreeNode) {
+	for _, p := range nodes {
 		all = append(append(all, p), inStartOrder(p.Ordered(Up))...)
 	}
 	return all

@@ -23,9 +23,9 @@ type Program struct {
 	Stdout, Stderr *os.File
 	// OCFRoot is the root directory of the OCF agents. The default is the directory of Debian's package.
 	OCFRoot string
-	// Folder is the directory for the files that record running agents (see endEarlier). A reboot must clear
-	// it, as it does below /run. If Folder is "", nothing is recorded.
-	Folder string
+	// StateDir is the directory for the files that record running agents (see endEarlier). A reboot must clear
+	// it, as it does below /run. If AgentDir is "", nothing is recorded.
+	StateDir string
 	// Reset resets this host immediately. It is called if a resource with self_fence fails to stop. If
 	// Reset is nil, such a stop fails like any other.
 	Reset func(why string)
@@ -33,11 +33,11 @@ type Program struct {
 
 // AgentError describes the failure of a resource agent.
 type AgentError struct {
-	Call  Call
-	Code  int           // exit status; -1 if there is none
-	After time.Duration // the time limit, if the agent was killed for exceeding it; otherwise 0
-	Said  string        // the last lines of the agent's output, if it was captured
-	Cause string        // the reason, if the agent did not exit normally or is built in
+	Call   Call
+	Code   int           // exit status; -1 if there is none
+	After  time.Duration // the time limit, if the agent was killed for exceeding it; otherwise 0
+	Output string        // the last lines of the agent's output, if it was captured
+	Cause  string        // the reason, if the agent did not exit normally or is built in
 	// Refused means that a start failed before it changed anything, so no stop is needed.
 	Refused bool
 }
@@ -53,15 +53,15 @@ func (e *AgentError) Error() string {
 	if e.Cause != "" {
 		text += ": " + e.Cause
 	}
-	if e.Said != "" {
-		text += ": " + e.Said[strings.LastIndexByte(e.Said, '\n')+1:]
+	if e.Output != "" {
+		text += ": " + e.Output[strings.LastIndexByte(e.Output, '\n')+1:]
 	}
 	return text
 }
 
 // Failure returns the description of the error that is sent to all nodes.
 func (e *AgentError) Failure() cluster.ResourceFailure {
-	words := []string{e.Cause, e.Said}
+	words := []string{e.Cause, e.Output}
 	if e.After > 0 {
 		words[0] = fmt.Sprintf("timed out after %d seconds", int(e.After.Seconds()))
 	}
@@ -101,7 +101,7 @@ func (g Program) Run(ctx context.Context, c Call) error {
 func (c Call) Environment() []string {
 	instance := c.Resource
 	env := []string{
-		"OCF_ROOT=" + Folder, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0",
+		"OCF_ROOT=" + AgentDir, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0",
 		"OCF_RESOURCE_INSTANCE=" + instance, "OCF_RESOURCE_TYPE=" + c.Type, "OCF_CHECK_LEVEL=" + strconv.Itoa(c.Depth),
 		"OCF_RESKEY_RGMANAGER_meta_refcnt=" + strconv.Itoa(c.Others), "OCF_RESKEY_RGMANAGER_meta_timeout=" + strconv.Itoa(c.Timeout),
 	}
@@ -132,7 +132,7 @@ func (g Program) output(ctx context.Context, c Call, env []string, path string, 
 	err = g.spawn(ctx, c, env, path, args...)
 	text := o.end()
 	if failed, ok := errors.AsType[*AgentError](err); ok {
-		failed.Said = lastLines(text)
+		failed.Output = lastLines(text)
 	}
 	return text, err
 }

@@ -39,7 +39,7 @@ func (r *Runner) Repair(ctx context.Context, found Report) (survived []error, er
 	return survived, nil
 }
 
-func (r *Runner) disable(p *Place) error {
+func (r *Runner) disable(p *TreeNode) error {
 	// Keep the journal entry, because a resource that failed to stop may still be running.
 	err := r.Journal.put(r.Journal.asStarted(p.undo()), GivenUp)
 	for _, c := range p.Children {
@@ -49,10 +49,10 @@ func (r *Runner) disable(p *Place) error {
 }
 
 // Partial reports whether a non-critical subtree at or below p was left stopped after a failure.
-func (r *Runner) Partial(p *Place) bool { return len(r.givenUp(p)) > 0 }
+func (r *Runner) Partial(p *TreeNode) bool { return len(r.givenUp(p)) > 0 }
 
 // givenUp names the top resource of each non-critical subtree that was stopped after a failure.
-func (r *Runner) givenUp(p *Place) (names []string) {
+func (r *Runner) givenUp(p *TreeNode) (names []string) {
 	if r.Journal.State(p) == GivenUp {
 		return []string{p.Resource.FullName()}
 	}
@@ -64,7 +64,7 @@ func (r *Runner) givenUp(p *Place) (names []string) {
 
 // Convalesce restarts the non-critical subtrees below p that were left stopped, for clusvcadm -c. If an
 // earlier Convalesce was interrupted while it was starting a subtree, that subtree is stopped first.
-func (r *Runner) Convalesce(ctx context.Context, p *Place) error {
+func (r *Runner) Convalesce(ctx context.Context, p *TreeNode) error {
 	if state := r.Journal.State(p); state == GivenUp || state == Failed && p.expendable() {
 		if state == Failed {
 			if err := r.Stop(ctx, p); err != nil {
@@ -86,7 +86,7 @@ func (r *Runner) Convalesce(ctx context.Context, p *Place) error {
 
 // StopChanged stops the resources of a group that a configuration update removes or restarts. p belongs to
 // the old tree, in which Compare has marked them.
-func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
+func (r *Runner) StopChanged(ctx context.Context, p *TreeNode) error {
 	var failed []error
 	for _, c := range p.toStop() {
 		failed = append(failed, r.Stop(ctx, c))
@@ -96,10 +96,10 @@ func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
 
 // stopStrays stops the running resources of a group that are not in its new tree, or that are about to be
 // started. They are left over from an interrupted update.
-func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
+func (r *Runner) stopStrays(ctx context.Context, group *TreeNode) error {
 	has := map[string]bool{}
-	var add func(p *Place)
-	add = func(p *Place) {
+	var add func(p *TreeNode)
+	add = func(p *TreeNode) {
 		if p.Change.Start && !p.Change.Reconfig {
 			return
 		}
@@ -109,7 +109,7 @@ func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 		}
 	}
 	add(group)
-	strays := slices.DeleteFunc(r.Journal.Records(group.Resource.FullName()), func(r Record) bool { return has[r.Undo.Place] })
+	strays := slices.DeleteFunc(r.Journal.Records(group.Resource.FullName()), func(r Record) bool { return has[r.Undo.Path] })
 	return r.undo(ctx, strays, 0)
 }
 
@@ -117,7 +117,7 @@ func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 // p belongs to the new tree, in which Compare has marked them. It returns at the first failure, except that a
 // failure in an independent subtree is left for that subtree's next check to report. Non-critical subtrees
 // that were left stopped after a failure are skipped.
-func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
+func (r *Runner) StartChanged(ctx context.Context, p *TreeNode) error {
 	var err error
 	switch {
 	case r.Journal.State(p) == GivenUp:

@@ -11,17 +11,17 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// State is the state on this node of a Place, which is a resource at its position in a resource tree.
+// State is the state on this node of a TreeNode, which is a resource at its position in a resource tree.
 type State int
 
 const (
 	Stopped State = iota
-	Started       // the agent started the Place, or found it running
-	Failed        // a start or stop failed or is unfinished; the Place may be partly running
+	Started       // the agent started the TreeNode, or found it running
+	Failed        // a start or stop failed or is unfinished; the TreeNode may be partly running
 	GivenUp       // non-critical and left stopped after a failure, until Convalesce or the group's stop
 )
 
-// Runner starts, checks and stops the Places on a node in the right order, and tracks their states.
+// Runner starts, checks and stops the TreeNodes on a node in the right order, and tracks their states.
 // Different groups (top-level resources, such as a <service>) may be used concurrently, but each by only
 // one caller at a time. Two agents never run for the same resource at the same time.
 type Runner struct {
@@ -32,7 +32,7 @@ type Runner struct {
 	now     func() time.Time // time.Now except in tests
 	turns   *turns
 	mu      sync.Mutex        // guards watches
-	watches map[string]*watch // keyed by Place.Path
+	watches map[string]*watch // keyed by TreeNode.Path
 }
 
 // turns holds a lock for each resource. The lock is held while an agent runs for that resource.
@@ -46,14 +46,14 @@ func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 	return &Runner{Do: do, Journal: j, now: time.Now, turns: &turns{of: map[string]chan struct{}{}}, watches: map[string]*watch{}}
 }
 
-// Start starts a Place and then its descendants, even if they are already running. It returns at the
+// Start starts a TreeNode and then its descendants, even if they are already running. It returns at the
 // first failure, and rolls nothing back (docs/dev/rhcs/services.md, "State of a node of the tree; start and stop").
 // Subtrees in the state GivenUp are skipped.
-func (r *Runner) Start(ctx context.Context, p *Place) error { return r.start(ctx, p, false) }
+func (r *Runner) Start(ctx context.Context, p *TreeNode) error { return r.start(ctx, p, false) }
 
 // start implements Start. If `all` is set, subtrees in the state GivenUp are started too. After starting a
 // subtree, it sorts the group's journal records into tree order, because stops may use their reverse order.
-func (r *Runner) start(ctx context.Context, p *Place, all bool) error {
+func (r *Runner) start(ctx context.Context, p *TreeNode, all bool) error {
 	err := r.startDown(ctx, p, all)
 	if p.Parent != nil {
 		err = errors.Join(err, r.Journal.arrange(p.Group()))
@@ -61,7 +61,7 @@ func (r *Runner) start(ctx context.Context, p *Place, all bool) error {
 	return err
 }
 
-func (r *Runner) startDown(ctx context.Context, p *Place, all bool) error {
+func (r *Runner) startDown(ctx context.Context, p *TreeNode, all bool) error {
 	if !all && r.Journal.State(p) == GivenUp {
 		return nil
 	}
@@ -80,10 +80,10 @@ func (r *Runner) startDown(ctx context.Context, p *Place, all bool) error {
 	return nil
 }
 
-// Resume starts the missing Places of a partly started group, for example after the daemon died during
-// the start. Running Places are not touched, with one exception: the first Failed Place and all Places
+// Resume starts the missing TreeNodes of a partly started group, for example after the daemon died during
+// the start. Running TreeNodes are not touched, with one exception: the first Failed TreeNode and all TreeNodes
 // started after it are stopped first.
-func (r *Runner) Resume(ctx context.Context, p *Place) error {
+func (r *Runner) Resume(ctx context.Context, p *TreeNode) error {
 	records := r.Journal.Records(p.Resource.FullName())
 	if i := slices.IndexFunc(records, func(r Record) bool { return r.State == Failed }); i >= 0 {
 		if err := r.undo(ctx, records[i:], 0); err != nil {
@@ -95,7 +95,7 @@ func (r *Runner) Resume(ctx context.Context, p *Place) error {
 	return r.startMissing(ctx, p)
 }
 
-func (r *Runner) startMissing(ctx context.Context, p *Place) error {
+func (r *Runner) startMissing(ctx context.Context, p *TreeNode) error {
 	switch r.Journal.State(p) {
 	case GivenUp:
 		return nil
@@ -110,14 +110,14 @@ func (r *Runner) startMissing(ctx context.Context, p *Place) error {
 	return nil
 }
 
-// Stop stops the descendants of a Place and then the Place itself, even if they are not running. It
+// Stop stops the descendants of a TreeNode and then the TreeNode itself, even if they are not running. It
 // continues after a failure, and returns all errors joined.
-func (r *Runner) Stop(ctx context.Context, p *Place) error { return r.StopWithin(ctx, p, 0) }
+func (r *Runner) Stop(ctx context.Context, p *TreeNode) error { return r.StopWithin(ctx, p, 0) }
 
 // StopWithin is like Stop, but `each` is a time limit for every agent call. 0 means the usual
 // time limits. StopWithin is meant for a node that has lost quorum. A deadline on ctx would not work,
 // because one slow agent would abort all remaining stops.
-func (r *Runner) StopWithin(ctx context.Context, p *Place, each time.Duration) error {
+func (r *Runner) StopWithin(ctx context.Context, p *TreeNode, each time.Duration) error {
 	var failed []error
 	for _, c := range p.Ordered(Down) {
 		failed = append(failed, r.StopWithin(ctx, c, each))
@@ -126,16 +126,16 @@ func (r *Runner) StopWithin(ctx context.Context, p *Place, each time.Duration) e
 }
 
 // Migrate runs the migrate action of a group's agent, to move the group to the node target.
-func (r *Runner) Migrate(ctx context.Context, p *Place, target string) error {
+func (r *Runner) Migrate(ctx context.Context, p *TreeNode, target string) error {
 	if p.Parent != nil || len(p.Children) > 0 || !p.Resource.can("migrate") {
 		return errors.New(p.Resource.FullName() + " cannot be migrated: migration requires a top-level resource without children, and an agent that supports it")
 	}
 	return r.do(ctx, p, "migrate", target)
 }
 
-// do runs an action for a Place. An action that the agent does not list succeeds without running the
+// do runs an action for a TreeNode. An action that the agent does not list succeeds without running the
 // agent.
-func (r *Runner) do(ctx context.Context, p *Place, name string, args ...string) error {
+func (r *Runner) do(ctx context.Context, p *TreeNode, name string, args ...string) error {
 	a, listed := p.Resource.action(name)
 	if !listed {
 		a = Action{Name: name}
@@ -146,7 +146,7 @@ func (r *Runner) do(ctx context.Context, p *Place, name string, args ...string) 
 }
 
 // run performs the agent invocation c, and updates the journal before and after it. `undo` is the invocation
-// that stops the same Place. If the journal cannot be written, a start is refused, but a stop still runs.
+// that stops the same TreeNode. If the journal cannot be written, a start is refused, but a stop still runs.
 func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	free, err := r.hold(ctx, c.Resource)
 	if err != nil {
@@ -179,14 +179,14 @@ func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	return errors.Join(err, noted)
 }
 
-// shared reports whether a stop must be skipped because another Place still uses the same resource. A
+// shared reports whether a stop must be skipped because another TreeNode still uses the same resource. A
 // resource that failed its status check is stopped anyway. So is a clusterfs, whose agent checks for
 // other users itself.
 func (r *Runner) shared(c Call) bool {
 	held := r.Journal.holds(c)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	w := r.watches[c.Place]
+	w := r.watches[c.Path]
 	return c.Action == "stop" && held && c.Type != "clusterfs" && (w == nil || w.last == nil)
 }
 

@@ -83,7 +83,7 @@ func (s *stage) restart() {
 }
 
 // group reads a service of things.
-func (s *stage) group(things string) *Place {
+func (s *stage) group(things string) *TreeNode {
 	s.t.Helper()
 	return read(s.t, Reader{Agents: s.agents}, `<service name="s" dir="`+s.dir+`">`+things+`</service>`).Groups[0]
 }
@@ -272,7 +272,7 @@ func TestNamesInJournals(t *testing.T) {
 	s := newStage(t)
 	want := []string{"service:50% a/b", "service:" + strings.Repeat("бухгалтер/", 6) + "50%"}
 	for _, name := range want {
-		s.works(s.Journal.put(Call{Group: name, Place: name}, Started))
+		s.works(s.Journal.put(Call{Group: name, Path: name}, Started))
 		s.works(s.Journal.keepText(name, name))
 	}
 	s.restart()

@@ -115,7 +115,7 @@ func (h *Host) mayBeActive(ctx context.Context, c Call, stopErr error) bool {
 
 // initialStop stops a service, unless the journal of started resources has records for it. A resource that
 // fails to stop and may be active is added to the journal, which keeps other nodes from starting the service.
-func (h *Host) initialStop(ctx context.Context, p *Place) {
+func (h *Host) initialStop(ctx context.Context, p *TreeNode) {
 	name, journal := p.Resource.FullName(), h.runner.Journal
 	_, free, err := h.take(ctx, name, false)
 	if err != nil {
@@ -145,10 +145,10 @@ func (h *Host) initialStop(ctx context.Context, p *Place) {
 // loadSettled returns the services whose initial stop an earlier daemon has done since the boot. Release
 // 0.2.0 wrote an empty file, which means all configured services.
 func (j *Journal) loadSettled(configured []string) []string {
-	if j.folder == "" {
+	if j.dir == "" {
 		return nil
 	}
-	text, err := os.ReadFile(filepath.Join(j.folder, settledFile))
+	text, err := os.ReadFile(filepath.Join(j.dir, settledFile))
 	if err == nil && len(text) == 0 {
 		return configured
 	}
@@ -160,10 +160,10 @@ func (j *Journal) loadSettled(configured []string) []string {
 }
 
 func (j *Journal) saveSettled(services []string) error {
-	if j.folder == "" {
+	if j.dir == "" {
 		return nil
 	}
-	file := filepath.Join(j.folder, settledFile)
+	file := filepath.Join(j.dir, settledFile)
 	if len(services) == 0 {
 		return os.RemoveAll(file)
 	}

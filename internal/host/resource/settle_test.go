@@ -26,7 +26,7 @@ func TestEveryAdditionStopsTheService(t *testing.T) {
 
 func TestSettledByPreviousRelease(t *testing.T) {
 	s := newHosted(t)
-	s.works(os.WriteFile(filepath.Join(s.Journal.folder, settledFile), nil, 0o600))
+	s.works(os.WriteFile(filepath.Join(s.Journal.dir, settledFile), nil, 0o600))
 	s.works(s.Settle(t.Context(), s.text(nested)))
 	s.called("")
 }

@@ -44,7 +44,7 @@ func (g Program) substitute(ctx context.Context, c Call) error {
 		do = (*task).installedOCF
 	}
 	if do == nil {
-		return &AgentError{Call: c, Code: notInstalled, Cause: "no agent for " + c.Type + " is installed in " + Folder, Refused: true}
+		return &AgentError{Call: c, Code: notInstalled, Cause: "no agent for " + c.Type + " is installed in " + AgentDir, Refused: true}
 	}
 	if c.Limit > 0 {
 		var cancel context.CancelFunc

@@ -56,7 +56,7 @@ func act(t *testing.T, action string, depth int, typ string, attrs ...string) er
 	for i := 0; i < len(attrs); i += 2 {
 		c.Attrs = append(c.Attrs, conf.Attr{Key: attrs[i], Value: attrs[i+1]})
 	}
-	return Program{Folder: os.Getenv("NOTES")}.Run(context.Background(), c)
+	return Program{StateDir: os.Getenv("NOTES")}.Run(context.Background(), c)
 }
 
 // shell runs a script that has to work.
@@ -194,7 +194,7 @@ func TestAddressesThatCannotBeListed(t *testing.T) {
 // A note that cannot be read may name an agent that still runs, and so may one whose process
 // cannot be looked at.
 func TestEarlierAgentThatCannotBeSeen(t *testing.T) {
-	g := Program{Folder: t.TempDir()}
+	g := Program{StateDir: t.TempDir()}
 	if err := g.endEarlier("script:a"); err != nil {
 		t.Errorf("without a note: %v", err)
 	}
@@ -431,7 +431,7 @@ func TestSelfFence(t *testing.T) {
 		{"an earlier start hangs", false, true, false, false, false},
 	} {
 		dir, reset := t.TempDir(), ""
-		g := Program{Folder: t.TempDir(), Reset: func(why string) { reset = why }}
+		g := Program{StateDir: t.TempDir(), Reset: func(why string) { reset = why }}
 		call := Call{Resource: "bind-mount:x", Type: "bind-mount", Action: "start", Limit: time.Minute}
 		for _, a := range []string{"source", "mountpoint"} {
 			call.Attrs = append(call.Attrs, conf.Attr{Key: a, Value: dir})

@@ -11,12 +11,12 @@ import (
 // Tree holds the resources and groups that are configured in <rm>.
 type Tree struct {
 	Resources []*Resource // in the order in which they were read
-	Groups    []*Place    // in file order
+	Groups    []*TreeNode // in file order
 	Notes     []string    // the messages that RHCS printed about overrides and errors, in order
 	Faults    []Fault     // configuration errors, worded for the administrator
 
-	named map[string]*Place // Groups, keyed by full name
-	taken map[key]*Resource // the first resource with each value of a primary or unique attribute
+	named map[string]*TreeNode // Groups, keyed by full name
+	taken map[key]*Resource    // the first resource with each value of a primary or unique attribute
 }
 
 // key identifies a value of one attribute of a resource type.
@@ -67,7 +67,7 @@ func (r Reader) Read(root conf.Element) *Tree {
 			}
 		}
 	}
-	t.Groups, t.named = b.places(rm, nil, "/cluster/rm"), map[string]*Place{}
+	t.Groups, t.named = b.treeNodes(rm, nil, "/cluster/rm"), map[string]*TreeNode{}
 	// Iterate backward, so that the first of two groups with the same name wins.
 	for _, p := range slices.Backward(t.Groups) {
 		t.named[p.Resource.FullName()] = p
@@ -96,20 +96,20 @@ func (t *Tree) Find(typ *Type, name string) *Resource {
 	return nil
 }
 
-// Uses returns the Places that use a resource, in the given order. It omits a Place that is nested in
+// Uses returns the TreeNodes that use a resource, in the given order. It omits a TreeNode that is nested in
 // another use of the same resource.
-func (t *Tree) Uses(r *Resource, order Order) []*Place {
-	var all []*Place
-	var look func([]*Place)
-	look = func(places []*Place) {
-		for _, p := range places {
+func (t *Tree) Uses(r *Resource, order Order) []*TreeNode {
+	var all []*TreeNode
+	var visit func([]*TreeNode)
+	visit = func(nodes []*TreeNode) {
+		for _, p := range nodes {
 			if p.Resource == r {
 				all = append(all, p)
 			} else {
-				look(p.Ordered(order))
+				visit(p.Ordered(order))
 			}
 		}
 	}
-	look(t.GroupsIn(order))
+	visit(t.GroupsIn(order))
 	return all
 }

@@ -38,9 +38,9 @@ func read(t testing.TB, r Reader, rm string) *Tree {
 }
 
 // shape writes trees in one line: service:web(fs:data ip:10.0.0.1).
-func shape(places []*Place) string {
+func shape(nodes []*TreeNode) string {
 	var all []string
-	for _, p := range places {
+	for _, p := range nodes {
 		text := p.Resource.FullName()
 		if p.Independent {
 			text += "+"
@@ -192,11 +192,11 @@ func TestInheritance(t *testing.T) {
 		"service:s/fs:f/nfsexport:e/nfsclient:c no_such_one": "none",
 	}
 	got := map[string]string{}
-	var walk func([]*Place)
-	walk = func(places []*Place) {
-		for _, p := range places {
+	var walk func([]*TreeNode)
+	walk = func(nodes []*TreeNode) {
+		for _, p := range nodes {
 			for key := range want {
-				if place, attr, _ := strings.Cut(key, " "); place == p.Path() {
+				if path, attr, _ := strings.Cut(key, " "); path == p.Path() {
 					value, ok := p.Attr(attr)
 					if !ok {
 						value = "none"

@@ -55,13 +55,13 @@ func users(mounts []mount) ([]int, error) {
 			continue
 		}
 		files := []string{dir + "/cwd", dir + "/root", dir + "/exe"}
-		for _, folder := range []string{"/fd/", "/map_files/"} {
-			names, err := os.ReadDir(dir + folder)
+		for _, directory := range []string{"/fd/", "/map_files/"} {
+			names, err := os.ReadDir(dir + directory)
 			if err != nil {
 				continue // the process has exited
 			}
 			for _, n := range names {
-				files = append(files, dir+folder+n.Name())
+				files = append(files, dir+directory+n.Name())
 			}
 		}
 		if slices.ContainsFunc(files, func(f string) bool {

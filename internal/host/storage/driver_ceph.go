@@ -116,7 +116,7 @@ func (cephDriver) probe(ctx context.Context, root string, t Target) error {
 	limited, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
 	output, err := runCephClient(limited, root, c.ProbeCommand())
-	says := func(text string) bool { return strings.Contains(output, text) }
+	contains := func(text string) bool { return strings.Contains(output, text) }
 	switch {
 	case err == nil:
 		return nil
@@ -124,13 +124,13 @@ func (cephDriver) probe(ctx context.Context, root string, t Target) error {
 		return ctx.Err()
 	case limited.Err() != nil:
 		return &Outage{t, cluster.Failing, "is unreachable"}
-	case says("Permission denied"), says("Operation not permitted"), says("failed to decode key"), says("handle_auth_bad_method"):
+	case contains("Permission denied"), contains("Operation not permitted"), contains("failed to decode key"), contains("handle_auth_bad_method"):
 		return &Outage{t, cluster.Blocker, "refuses the VM's credentials"}
-	case says("error opening pool"):
+	case contains("error opening pool"):
 		return &Outage{t, cluster.Blocker, "has no such pool"}
-	case says("error stat-ing") && says("No such file"): // an OSD has answered
+	case contains("error stat-ing") && contains("No such file"): // an OSD has answered
 		return nil
-	case says("server name not found"):
+	case contains("server name not found"):
 		// Only new connections fail. A running VM keeps its existing connection.
 		return &Outage{t, cluster.Blocker, "cannot be resolved"}
 	}

@@ -26,9 +26,9 @@ type Survey struct {
 	Hung  []cluster.Need // targets that are known to hang, and are therefore never accessed
 	Limit time.Duration  // time after which an access counts as hung
 
-	table   atomic.Pointer[mounts.Table]
-	answers sync.Map // cached results; see `once`
-	gates   sync.Map // one *gate per target, keyed by cluster.Need
+	table atomic.Pointer[mounts.Table]
+	cache sync.Map // cached results; see `once`
+	gates sync.Map // one *gate per target, keyed by cluster.Need
 }
 
 // Locate finds and probes the storage that a disk depends on. It ignores the disk's backing chain.
@@ -73,7 +73,7 @@ func Read[T any](ctx context.Context, s *Survey, l Location, read func() (T, err
 
 // once memoizes a lookup: the lookup runs only the first time for each key.
 func once[T any](s *Survey, key any, ask func() (T, error)) (T, error) {
-	f, _ := s.answers.LoadOrStore(key, sync.OnceValues(ask))
+	f, _ := s.cache.LoadOrStore(key, sync.OnceValues(ask))
 	return f.(func() (T, error))()
 }
 

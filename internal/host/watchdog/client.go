@@ -161,7 +161,7 @@ func (c *Client) run(ctx context.Context) {
 		case at := <-c.feeds:
 			c.fed = &feed{at}
 			if c.link != nil {
-				c.say(request{Version: protocol, Feed: c.fed})
+				c.send(request{Version: protocol, Feed: c.fed})
 			}
 		case a, ok := <-answers:
 			// No request is pending, so this is either an error message or a disconnect.
@@ -200,11 +200,11 @@ func (c *Client) serve(ctx context.Context, a ask) {
 
 // request sends config, or a disarm request if config is nil, and waits for the reply.
 func (c *Client) request(ctx context.Context, config *Config) (Armed, error) {
-	r := request{Version: protocol, Configure: config, Feed: c.fed, Said: monotonic()}
+	r := request{Version: protocol, Configure: config, Feed: c.fed, SentAt: monotonic()}
 	if config == nil {
 		r = request{Version: protocol, Disarm: &struct{}{}}
 	}
-	if err := c.say(r); err != nil {
+	if err := c.send(r); err != nil {
 		return Armed{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
@@ -230,8 +230,8 @@ func (c *Client) request(ctx context.Context, config *Config) (Armed, error) {
 	}
 }
 
-// say sends a request. It drops the connection if the write fails or blocks for a second.
-func (c *Client) say(r request) error {
+// send sends a request. It drops the connection if the write fails or blocks for a second.
+func (c *Client) send(r request) error {
 	err := c.link.SetWriteDeadline(time.Now().Add(time.Second))
 	if err == nil {
 		err = send(c.link, r)

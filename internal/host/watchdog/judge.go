@@ -5,20 +5,20 @@ import "time"
 // judge decides when to kill VMs and when to reboot. It reads no clock and touches no process. All its
 // points in time are CLOCK_MONOTONIC values.
 type judge struct {
-	timeout   time.Duration // T: the time from the latest keepalive to the reboot
-	fed       time.Duration // time of cmand's latest keepalive
-	last      time.Duration // time of the latest call of judge.look
-	grace     time.Duration // end of the grace period that follows a stall of this process
-	suspended bool          // maintenance mode: the timeout never expires
-	graced    bool          // a grace period has been granted since the latest keepalive
-	hungry    time.Duration // when keepalives were first found overdue; 0 if they are not overdue
+	timeout      time.Duration // T: the time from the latest keepalive to the reboot
+	fed          time.Duration // time of cmand's latest keepalive
+	last         time.Duration // time of the latest call of judge.decide
+	grace        time.Duration // end of the grace period that follows a stall of this process
+	suspended    bool          // maintenance mode: the timeout never expires
+	graced       bool          // a grace period has been granted since the latest keepalive
+	overdueSince time.Duration // when keepalives were first found overdue; 0 if they are not overdue
 	// runs is the time since which a VM or service may have been running while keepalives are overdue. It is
 	// 0 if keepalives are on time or nothing is running.
 	runs time.Duration
 }
 
-// sighting is the result of one scan for running VMs and services.
-type sighting struct {
+// scanResult is the result of one scan for running VMs and services.
+type scanResult struct {
 	at   time.Duration // when the scan began
 	runs bool          // a managed VM or service is running, or may be
 }
@@ -30,7 +30,7 @@ type verdict struct {
 	reboot bool
 }
 
-// lateTime is the longest gap between calls of judge.look that does not count as a stall of this process.
+// lateTime is the longest gap between calls of judge.decide that does not count as a stall of this process.
 // After a stall, keepalives may be waiting unread.
 const lateTime = 2 * time.Second
 
@@ -45,7 +45,7 @@ func (j *judge) feed(at time.Duration) {
 	}
 }
 
-// look returns the actions to take. It must be called at least every killTime. `seen` is the latest scan
+// decide returns the actions to take. It must be called at least every killTime. `seen` is the latest scan
 // result.
 //
 // After a stall of this process, cmand gets a grace period of FeedTime to send a keepalive. cmand gets only
@@ -53,7 +53,7 @@ func (j *judge) feed(at time.Duration) {
 //
 // A VM that appears after the timeout T has expired is killed immediately, and has T/4 to exit before the
 // node reboots.
-func (j *judge) look(now time.Duration, seen sighting) verdict {
+func (j *judge) decide(now time.Duration, seen scanResult) verdict {
 	if j.last != 0 && now-j.last > lateTime && !j.graced {
 		j.grace, j.graced = now+FeedTime, true
 	}
@@ -62,13 +62,13 @@ func (j *judge) look(now time.Duration, seen sighting) verdict {
 		j.feed(now)
 	}
 	if now < j.grace || now-j.fed < j.timeout/2 {
-		j.hungry, j.runs = 0, 0
+		j.overdueSince, j.runs = 0, 0
 		return verdict{pet: true}
 	}
-	if j.hungry == 0 {
-		j.hungry = now
+	if j.overdueSince == 0 {
+		j.overdueSince = now
 	}
-	known := seen.at >= j.hungry && now-seen.at < 5*j.killTime()
+	known := seen.at >= j.overdueSince && now-seen.at < 5*j.killTime()
 	if known && !seen.runs {
 		j.runs = 0
 		return verdict{pet: true, kill: true}

@@ -48,7 +48,7 @@ func TestJudge(t *testing.T) {
 		t.Run(c.fact, func(t *testing.T) {
 			j := judge{timeout: 60 * s, fed: 100 * s}
 			wants, fed := c.want, c.fed
-			var seen sighting
+			var seen scanResult
 			for now := 100 * s; len(wants) > 0; now += s {
 				if len(fed) > 0 && fed[0] == now {
 					j.feed(now)
@@ -59,9 +59,9 @@ func TestJudge(t *testing.T) {
 					continue
 				}
 				if runs, known := c.seen(now); known {
-					seen = sighting{now, runs}
+					seen = scanResult{now, runs}
 				}
-				got := j.look(now, seen)
+				got := j.decide(now, seen)
 				if now == wants[0].at {
 					if got != wants[0].v {
 						t.Errorf("at %v: %+v, want %+v", now, got, wants[0].v)
@@ -77,7 +77,7 @@ func TestJudge(t *testing.T) {
 func TestJudgeIsNotPutOffForEver(t *testing.T) {
 	j := judge{timeout: time.Minute, fed: time.Hour}
 	for now := time.Hour; now < time.Hour+2*time.Minute; now += lateTime + time.Millisecond {
-		if j.look(now, sighting{now, true}).reboot {
+		if j.decide(now, scanResult{now, true}).reboot {
 			return
 		}
 	}
@@ -87,18 +87,18 @@ func TestJudgeIsNotPutOffForEver(t *testing.T) {
 // TestJudgeReadsAllFoodAfterASleep has food that waited, each with its time.
 func TestJudgeReadsAllFoodAfterASleep(t *testing.T) {
 	j := judge{timeout: time.Minute, fed: time.Hour}
-	seen := sighting{runs: true}
-	j.look(time.Hour, seen)
+	seen := scanResult{runs: true}
+	j.decide(time.Hour, seen)
 	now := time.Hour + 10*time.Minute
 	for at := time.Hour + time.Second; at <= now; at += time.Second {
-		if v := j.look(now, seen); v != (verdict{pet: true}) {
+		if v := j.decide(now, seen); v != (verdict{pet: true}) {
 			t.Fatalf("%+v with the food of %v before", v, now-at)
 		}
 		j.feed(at)
 	}
 	for after := time.Second; after <= 30*time.Second; after += time.Second {
 		want := verdict{pet: true, kill: after == 30*time.Second}
-		if v := j.look(now+after, seen); v != want {
+		if v := j.decide(now+after, seen); v != want {
 			t.Errorf("%+v %v after all was read, want %+v", v, after, want)
 		}
 	}
@@ -109,7 +109,7 @@ func TestSuspendedTimeoutRestartsWhenArmed(t *testing.T) {
 	for now := time.Second; now <= 70*time.Second; now += time.Second {
 		j.suspended = now <= time.Minute
 		want := verdict{pet: true, kill: now == 70*time.Second}
-		if got := j.look(now, sighting{at: now, runs: true}); got != want {
+		if got := j.decide(now, scanResult{at: now, runs: true}); got != want {
 			t.Fatalf("at %v: %+v; want %+v", now, got, want)
 		}
 	}

@@ -46,9 +46,9 @@ type request struct {
 	Configure *Config   `json:"configure,omitempty"`
 	Feed      *feed     `json:"feed,omitempty"`
 	Disarm    *struct{} `json:"disarm,omitempty"`
-	// Said is the time at which a configure request was sent. It identifies the latest of several
+	// SentAt is the time at which a configure request was sent. It identifies the latest of several
 	// requests, in whatever order they are read. Earlier releases omit it, which gives 0.
-	Said time.Duration `json:"said,omitempty"`
+	SentAt time.Duration `json:"said,omitempty"`
 }
 
 type feed struct {

@@ -34,10 +34,10 @@ type Processes struct {
 
 // qemu is a QEMU process that has not exited.
 type qemu struct {
-	pid  int
-	name string // guest name
-	fd   int    // pidfd
-	told bool   // the kill has been logged
+	pid    int
+	name   string // guest name
+	fd     int    // pidfd
+	logged bool   // the kill has been logged
 }
 
 // readTime is the timeout for reading one command line.

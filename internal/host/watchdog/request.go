@@ -91,11 +91,11 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 	config, latest := *r.Configure, r.Feed
 	var err error
 	p.ask(func() {
-		if r.Said != 0 && r.Said < p.said {
+		if r.SentAt != 0 && r.SentAt < p.configuredAt {
 			err = errSuperseded
 			return
 		}
-		p.said = r.Said
+		p.configuredAt = r.SentAt
 		if p.feeder != nil && p.feeder != c {
 			p.feeder.superseded = true
 		}
@@ -108,7 +108,7 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 		p.feeder, c.superseded = c, false
 		p.judge.timeout, p.judge.suspended = config.Timeout, config.Suspended
 		p.names = append([]string{}, config.VMs...)
-		p.folder.Store(&config.Services)
+		p.serviceDir.Store(&config.Services)
 		slices.Sort(p.names)
 	})
 	if err != nil {
@@ -131,15 +131,15 @@ func (p *process) rearm(config Config) Armed {
 	}
 	if d == nil && config.Device != "" {
 		var err error
-		d, err = arm(config.Device, config.DeviceTimeout, func(text string, args ...any) { p.say(p.o.Warn, text, args...) })
+		d, err = arm(config.Device, config.DeviceTimeout, func(text string, args ...any) { p.queueLog(p.o.Warn, text, args...) })
 		switch {
 		case err == nil:
 			p.noted = ""
 			p.device.Store(d)
-			p.say(p.o.Log, "watchdog device armed", "device", d.path, "timeout", d.timeout)
+			p.queueLog(p.o.Log, "watchdog device armed", "device", d.path, "timeout", d.timeout)
 		case p.noted != err.Error():
 			p.noted = err.Error()
-			p.say(p.o.Log, "continuing without a watchdog device; this node cannot reset itself if its kernel hangs", "err", err)
+			p.queueLog(p.o.Log, "continuing without a watchdog device; this node cannot reset itself if its kernel hangs", "err", err)
 		}
 	}
 	if d == nil {
@@ -155,7 +155,7 @@ func (p *process) unarm() {
 		return
 	}
 	if err := d.disarm(); err != nil {
-		p.say(p.o.Warn, err.Error())
+		p.queueLog(p.o.Warn, err.Error())
 	}
 }
 

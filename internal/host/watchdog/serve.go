@@ -22,29 +22,29 @@ type Options struct {
 
 // process is the state of a running Serve.
 type process struct {
-	o         Options
-	asks      chan func()   // functions for the event loop to run
-	looks     chan []string // requests to scan for running VMs, with their names; at most one is queued
-	sightings chan sighting // scan results
-	lines     chan line     // queued log messages
-	disarmed  chan struct{} // closed after a successful disarm request
-	ended     chan struct{} // closed when the event loop has exited
-	over      sync.Once
+	o            Options
+	asks         chan func()     // functions for the event loop to run
+	scanRequests chan []string   // requests to scan for running VMs, with their names; at most one is queued
+	scanResults  chan scanResult // scan results
+	lines        chan line       // queued log messages
+	disarmed     chan struct{}   // closed after a successful disarm request
+	ended        chan struct{}   // closed when the event loop has exited
+	over         sync.Once
 
-	judge  judge    // the event loop owns this group of fields
-	names  []string // managed VMs; nil while not configured
-	seen   sighting
-	feeder *conn         // the client that sent the latest configuration; only its keepalives are accepted
-	said   time.Duration // when feeder sent its configuration
-	state  state
+	judge        judge    // the event loop owns this group of fields
+	names        []string // managed VMs; nil while not configured
+	seen         scanResult
+	feeder       *conn         // the client that sent the latest configuration; only its keepalives are accepted
+	configuredAt time.Duration // when feeder sent its configuration
+	state        state
 	// rebooting is set once a reboot has been decided. It is never cleared.
 	rebooting bool
 
-	kills  atomic.Bool            // whether VMs that a scan finds must be killed
-	folder atomic.Pointer[string] // directory that lists the running services (Config.Services); nil while not configured
-	device atomic.Pointer[device] // nil if no device is open
-	change sync.Mutex             // serializes opening and closing the device, which can be slow
-	noted  string                 // last logged error from opening the device
+	kills      atomic.Bool            // whether VMs that a scan finds must be killed
+	serviceDir atomic.Pointer[string] // directory that lists the running services (Config.Services); nil while not configured
+	device     atomic.Pointer[device] // nil if no device is open
+	change     sync.Mutex             // serializes opening and closing the device, which can be slow
+	noted      string                 // last logged error from opening the device
 }
 
 type line struct {
@@ -78,7 +78,7 @@ func Serve(ctx context.Context, o Options) error {
 		return err
 	}
 	p := &process{
-		o: o, asks: make(chan func()), looks: make(chan []string, 1), sightings: make(chan sighting),
+		o: o, asks: make(chan func()), scanRequests: make(chan []string, 1), scanResults: make(chan scanResult),
 		lines: make(chan line, 64), disarmed: make(chan struct{}), ended: make(chan struct{}),
 	}
 	var wg sync.WaitGroup
@@ -100,7 +100,7 @@ func (p *process) loop(ctx context.Context) error {
 		select {
 		case f := <-p.asks:
 			f()
-		case p.seen = <-p.sightings:
+		case p.seen = <-p.scanResults:
 		case <-ticker.C:
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -112,7 +112,7 @@ func (p *process) loop(ctx context.Context) error {
 			ticker.Reset(t)
 		}
 		if p.names != nil {
-			p.act(p.judge.look(monotonic(), p.seen))
+			p.act(p.judge.decide(monotonic(), p.seen))
 		}
 	}
 }
@@ -137,11 +137,11 @@ func (p *process) act(v verdict) {
 	}
 	if v.reboot && !p.rebooting {
 		p.rebooting = true
-		p.say(p.o.Warn, "a VM or service may still be running after inquorate_timeout; rebooting this node", "since_keepalive", p.unfed())
+		p.queueLog(p.o.Warn, "a VM or service may still be running after inquorate_timeout; rebooting this node", "since_keepalive", p.unfed())
 		go p.end()
 	}
 	if !v.reboot {
-		p.tell(v)
+		p.logChanges(v)
 	}
 	every := p.judge.killTime()
 	p.kills.Store(v.kill || v.reboot)
@@ -152,14 +152,14 @@ func (p *process) act(v verdict) {
 	}
 	if p.seen.at == 0 || monotonic()-p.seen.at >= every {
 		select {
-		case p.looks <- p.names:
+		case p.scanRequests <- p.names:
 		default:
 		}
 	}
 }
 
-// tell logs when keepalives become overdue or resume, and when the last VM or service has stopped.
-func (p *process) tell(v verdict) {
+// logChanges logs when keepalives become overdue or resume, and when the last VM or service has stopped.
+func (p *process) logChanges(v verdict) {
 	now := fed
 	switch {
 	case v.kill && p.judge.runs == 0:
@@ -172,11 +172,11 @@ func (p *process) tell(v verdict) {
 	}
 	switch now {
 	case fed:
-		p.say(p.o.Log, "cmand is feeding the watchdog again: this node is quorate or runs no services")
+		p.queueLog(p.o.Log, "cmand is feeding the watchdog again: this node is quorate or runs no services")
 	case killing:
-		p.say(p.o.Warn, "this node has lost quorum, or cmand or corosync is not responding; killing the local VMs", "since_keepalive", p.unfed())
+		p.queueLog(p.o.Warn, "this node has lost quorum, or cmand or corosync is not responding; killing the local VMs", "since_keepalive", p.unfed())
 	case clear:
-		p.say(p.o.Warn, "no VM or service is running on this node; no reboot is needed", "since_keepalive", p.unfed())
+		p.queueLog(p.o.Warn, "no VM or service is running on this node; no reboot is needed", "since_keepalive", p.unfed())
 	}
 	p.state = now
 }
@@ -191,7 +191,7 @@ func (p *process) end() {
 	time.Sleep(100 * time.Millisecond)
 	for {
 		err := p.o.reboot()
-		p.say(p.o.Warn, "the reboot of this node failed; retrying", "err", err)
+		p.queueLog(p.o.Warn, "the reboot of this node failed; retrying", "err", err)
 		select {
 		case <-p.ended: // only tests stop the event loop during a reboot
 			return
@@ -203,19 +203,19 @@ func (p *process) end() {
 // looker scans for running VMs and services and kills the VMs when required. It runs outside the event
 // loop because both steps can be slow.
 func (p *process) looker() {
-	said, told := "", ""
+	output, told := "", ""
 	for {
 		var names []string
 		select {
-		case names = <-p.looks:
+		case names = <-p.scanRequests:
 		case <-p.ended:
 			return
 		}
 		at := monotonic()
 		found, err := p.o.processes.find(names)
-		if err != nil && err.Error() != said {
-			said = err.Error()
-			p.say(p.o.Warn, said)
+		if err != nil && err.Error() != output {
+			output = err.Error()
+			p.queueLog(p.o.Warn, output)
 		}
 		for _, q := range found {
 			if !p.kills.Load() { // the verdict may have changed during a slow scan
@@ -223,24 +223,24 @@ func (p *process) looker() {
 			}
 			kerr := p.o.processes.end(q)
 			if kerr != nil {
-				p.say(p.o.Warn, "cannot kill VM", "vm", q.name, "pid", q.pid, "err", kerr)
-			} else if !q.told {
-				p.say(p.o.Warn, "killing VM", "vm", q.name, "pid", q.pid)
+				p.queueLog(p.o.Warn, "cannot kill VM", "vm", q.name, "pid", q.pid, "err", kerr)
+			} else if !q.logged {
+				p.queueLog(p.o.Warn, "killing VM", "vm", q.name, "pid", q.pid)
 				go func() {
 					if err := noteKill(p.o.Socket, q.name); err != nil {
-						p.say(p.o.Warn, "cannot note the kill for the history", "vm", q.name, "err", err)
+						p.queueLog(p.o.Warn, "cannot note the kill for the history", "vm", q.name, "err", err)
 					}
 				}()
 			}
-			q.told = true
+			q.logged = true
 		}
 		services, serr := p.services()
 		if left := strings.Join(services, ", "); left != told && p.kills.Load() {
 			told = left
-			p.say(p.o.Warn, "services may still be running; this node reboots unless cmand stops them", "services", left, "err", serr)
+			p.queueLog(p.o.Warn, "services may still be running; this node reboots unless cmand stops them", "services", left, "err", serr)
 		}
 		select {
-		case p.sightings <- sighting{at: at, runs: err != nil || len(found) > 0 || serr != nil || len(services) > 0}:
+		case p.scanResults <- scanResult{at: at, runs: err != nil || len(found) > 0 || serr != nil || len(services) > 0}:
 		case <-p.ended:
 			return
 		}
@@ -249,8 +249,8 @@ func (p *process) looker() {
 
 // services returns the services that may be running on this node.
 func (p *process) services() ([]string, error) {
-	if folder := p.folder.Load(); folder != nil {
-		return Services(*folder)
+	if dir := p.serviceDir.Load(); dir != nil {
+		return Services(*dir)
 	}
 	return nil, nil
 }
@@ -273,8 +273,8 @@ func (p *process) logger() {
 	}
 }
 
-// say queues a log message. It drops the message if the queue is full, so it never blocks.
-func (p *process) say(to func(string, ...any), text string, args ...any) {
+// queueLog queues a log message. It drops the message if the queue is full, so it never blocks.
+func (p *process) queueLog(to func(string, ...any), text string, args ...any) {
 	select {
 	case p.lines <- line{to, text, args}:
 	default:

@@ -23,7 +23,7 @@ import (
 type served struct {
 	socket  string
 	reboots chan time.Duration // when it would have
-	said    *log
+	logged  *log
 	stop    func() error
 	ended   chan struct{} // closed when Serve has returned
 
@@ -56,7 +56,7 @@ func serve(t *testing.T, kill func(*qemu) error) *served {
 
 func serveOn(t *testing.T, socket string, kill func(*qemu) error) *served {
 	t.Helper()
-	s := &served{socket: socket, reboots: make(chan time.Duration, 1), said: &log{},
+	s := &served{socket: socket, reboots: make(chan time.Duration, 1), logged: &log{},
 		processes: &Processes{kill: kill, ignore: foreign}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var err error
@@ -64,7 +64,7 @@ func serveOn(t *testing.T, socket string, kill func(*qemu) error) *served {
 	go func() {
 		defer close(s.ended)
 		err = Serve(ctx, Options{
-			Socket: s.socket, Log: s.said.add, Warn: s.said.add, processes: s.processes,
+			Socket: s.socket, Log: s.logged.add, Warn: s.logged.add, processes: s.processes,
 			reboot: func() error {
 				select {
 				case s.reboots <- monotonic():
@@ -89,13 +89,13 @@ func serveOn(t *testing.T, socket string, kill func(*qemu) error) *served {
 // client is one that may not start a process.
 func (s *served) client(t *testing.T) (*Client, *log) {
 	t.Helper()
-	said := &log{}
-	c, err := Dial(t.Context(), ClientOptions{Socket: s.socket, Log: said.add, Warn: said.add})
+	logged := &log{}
+	c, err := Dial(t.Context(), ClientOptions{Socket: s.socket, Log: logged.add, Warn: logged.add})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return c, said
+	return c, logged
 }
 
 func configure(t *testing.T, c *Client, config Config, want Armed) {
@@ -228,7 +228,7 @@ func TestServiceThatStaysCostsItsHost(t *testing.T) {
 		c, _ := s.client(t)
 		configure(t, c, Config{VMs: []string{"nosuch"}, Services: journals, Timeout: T}, Armed{})
 		c.Feed()
-		await(t, "it says what runs", func() bool { return s.said.has("service:web") })
+		await(t, "it says what runs", func() bool { return s.logged.has("service:web") })
 		if stays {
 			<-s.reboots
 			continue
@@ -236,7 +236,7 @@ func TestServiceThatStaysCostsItsHost(t *testing.T) {
 		if err := os.Remove(file); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "nothing runs", func() bool { return s.said.has("no reboot is needed") })
+		await(t, "nothing runs", func() bool { return s.logged.has("no reboot is needed") })
 		if len(s.reboots) > 0 {
 			t.Error("rebooted, though the service was stopped")
 		}
@@ -251,9 +251,9 @@ func TestLookThatTookTooLongKillsNothing(t *testing.T) {
 	s.processes.mu.Lock() // a look hangs
 	const T = 2 * time.Second
 	configure(t, c, Config{VMs: []string{"spared"}, Timeout: T}, Armed{})
-	await(t, "it is hungry", func() bool { return s.said.has("killing the local VMs") })
+	await(t, "it is hungry", func() bool { return s.logged.has("killing the local VMs") })
 	c.Feed()
-	await(t, "it is fed again", func() bool { return s.said.has("feeding the watchdog again") })
+	await(t, "it is fed again", func() bool { return s.logged.has("feeding the watchdog again") })
 	s.processes.mu.Unlock()
 	for end := time.Now().Add(T / 4); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		c.Feed()
@@ -298,21 +298,21 @@ func TestAnotherProcessGoesOnCounting(t *testing.T) {
 	kill := func(*qemu) error { killed <- monotonic(); return nil }
 	s := serve(t, func(*qemu) error { return nil })
 	fakeQEMU(t, "counted", 0)
-	c, said := s.client(t)
+	c, logged := s.client(t)
 	const T = 2 * (hangLimit + 5*time.Second) // a process that counts from zero kills after the test has given up
 	configure(t, c, Config{VMs: []string{"counted"}, Timeout: T}, Armed{})
 	fed := monotonic() - T/2 + 2*time.Second
 	c.feeds <- fed
 	await(t, "the food has come", func() bool { return len(c.feeds) == 0 })
 	_ = s.stop()
-	await(t, "its end is seen", func() bool { return said.has("lost the connection") })
+	await(t, "its end is seen", func() bool { return logged.has("lost the connection") })
 	time.Sleep(T/2 - (monotonic() - fed)) // the hunger begins without it
 	serveOn(t, s.socket, kill)
 	await(t, "the new process kills the VM", func() bool { return len(killed) > 0 })
 	if took := <-killed - fed; took < T/2 {
 		t.Errorf("killed %v after the last food, want at least %v", took, T/2)
 	}
-	await(t, "that it is back is said", func() bool { return said.has("reconnected") })
+	await(t, "that it is back is said", func() bool { return logged.has("reconnected") })
 }
 
 func TestNoDeviceIsSaidOnce(t *testing.T) {
@@ -322,11 +322,11 @@ func TestNoDeviceIsSaidOnce(t *testing.T) {
 	for range 3 {
 		configure(t, c, Config{Timeout: time.Minute, Device: none, DeviceTimeout: time.Second}, Armed{})
 	}
-	await(t, "it is said", func() bool { return s.said.has("without a watchdog device") })
+	await(t, "it is said", func() bool { return s.logged.has("without a watchdog device") })
 	if err := s.stop(); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if n := strings.Count(s.said.text.String(), "without a watchdog device"); n != 1 {
+	if n := strings.Count(s.logged.text.String(), "without a watchdog device"); n != 1 {
 		t.Errorf("said %d times", n)
 	}
 }
@@ -334,14 +334,14 @@ func TestNoDeviceIsSaidOnce(t *testing.T) {
 func TestLaterClientTakesOver(t *testing.T) {
 	s := serve(t, nil)
 	config := Config{VMs: []string{"nosuch"}, Timeout: time.Minute}
-	a, said := s.client(t)
+	a, logged := s.client(t)
 	configure(t, a, config, Armed{})
 	b, _ := s.client(t)
 	a.Feed() // b has not configured
 	configure(t, a, config, Armed{})
 	configure(t, b, config, Armed{})
 	a.Feed()
-	await(t, "the first is told", func() bool { return said.has("another cmand") })
+	await(t, "the first is told", func() bool { return logged.has("another cmand") })
 	b.Feed()
 	configure(t, b, config, Armed{})
 	old, err := net.Dial("unix", s.socket)
@@ -357,13 +357,13 @@ func TestLaterClientTakesOver(t *testing.T) {
 		t.Errorf("disarm by a client that was taken over from: %s", got)
 	}
 	configure(t, b, config, Armed{})
-	said.mu.Lock()
-	said.text.Reset()
-	said.mu.Unlock()
+	logged.mu.Lock()
+	logged.text.Reset()
+	logged.mu.Unlock()
 	configure(t, a, config, Armed{}) // it comes back, and loses the process once more
 	configure(t, b, config, Armed{})
 	a.Feed()
-	await(t, "the first is told again", func() bool { return said.has("another cmand") })
+	await(t, "the first is told again", func() bool { return logged.has("another cmand") })
 }
 
 // A process that stood still reads at once what a client has tried meanwhile, in any order.
@@ -408,9 +408,9 @@ func talk(t *testing.T, c net.Conn, line string) string {
 
 func TestJunkIsRefused(t *testing.T) {
 	s := serve(t, nil)
-	good, said := s.client(t)
+	good, logged := s.client(t)
 	configure(t, good, Config{VMs: []string{"nosuch"}, Timeout: time.Minute}, Armed{})
-	for _, c := range []struct{ line, says string }{
+	for _, c := range []struct{ line, message string }{
 		{"junk", "cannot parse"},
 		{"", "cannot parse"},
 		{"{}", "version 0"},
@@ -427,8 +427,8 @@ func TestJunkIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := talk(t, conn, c.line); !strings.Contains(got, c.says) || !strings.Contains(got, `"error"`) {
-			t.Errorf("to %.60q: %s, want %q", c.line, got, c.says)
+		if got := talk(t, conn, c.line); !strings.Contains(got, c.message) || !strings.Contains(got, `"error"`) {
+			t.Errorf("to %.60q: %s, want %q", c.line, got, c.message)
 		}
 		if n, err := conn.Read(make([]byte, 1)); n != 0 || err == nil {
 			t.Errorf("after %.60q: %d, %v, want a hang-up", c.line, n, err)
@@ -436,14 +436,14 @@ func TestJunkIsRefused(t *testing.T) {
 		conn.Close()
 	}
 	configure(t, good, Config{VMs: []string{"nosuch"}, Timeout: time.Minute}, Armed{})
-	if said.has("lost") {
+	if logged.has("lost") {
 		t.Error("junk of others cost a client its connection")
 	}
 }
 
 func TestOneProcessPerSocket(t *testing.T) {
 	s := serve(t, nil)
-	err := Serve(t.Context(), Options{Socket: s.socket, Log: s.said.add, Warn: s.said.add})
+	err := Serve(t.Context(), Options{Socket: s.socket, Log: s.logged.add, Warn: s.logged.add})
 	if err == nil || !strings.Contains(err.Error(), "another watchdog process is running") {
 		t.Errorf("a second Serve = %v", err)
 	}
@@ -547,7 +547,7 @@ func TestSocketComesBack(t *testing.T) {
 			}
 			return err == nil
 		})
-		if err := Serve(t.Context(), Options{Socket: socket, Log: s.said.add, Warn: s.said.add}); err == nil || !strings.Contains(err.Error(), "another watchdog process is running") {
+		if err := Serve(t.Context(), Options{Socket: socket, Log: s.logged.add, Warn: s.logged.add}); err == nil || !strings.Contains(err.Error(), "another watchdog process is running") {
 			t.Errorf("a second Serve = %v", err)
 		}
 	}

@@ -94,7 +94,7 @@ func (p *process) serveSocket(d *unixSocket, wg *sync.WaitGroup) {
 			continue
 		}
 		if next, err := d.again(); err == nil {
-			p.say(p.o.Warn, "recreated the missing watchdog socket", "socket", d.socket)
+			p.queueLog(p.o.Warn, "recreated the missing watchdog socket", "socket", d.socket)
 			d.UnixListener.Close()
 			if next.lock != d.lock {
 				d.lock.Close()
@@ -147,7 +147,7 @@ func (p *process) accept(l net.Listener, wg *sync.WaitGroup) {
 		wg.Go(func() {
 			defer close(done)
 			if err := p.converse(&conn{Conn: c}); err != nil {
-				p.say(p.o.Warn, "rejected a connection to the watchdog socket", "err", err)
+				p.queueLog(p.o.Warn, "rejected a connection to the watchdog socket", "err", err)
 			}
 		})
 	}

@@ -9,9 +9,9 @@ var ErrManual = errors.New("waiting for fence_ack_manual")
 // responded. No cleanup is needed.
 var ErrUnstarted = errors.New("nothing was started")
 
-// ErrCutOff reports that this node cannot fence another node, because it has itself been cut off from its
+// ErrFabricFenced reports that this node cannot fence another node, because it has itself been cut off from its
 // storage by fabric fencing.
-var ErrCutOff = errors.New("this node has been cut off from its storage")
+var ErrFabricFenced = errors.New("this node has been cut off from its storage")
 
 // Attempt records one run of a fence agent, or the reason why the agent was not run.
 type Attempt struct {

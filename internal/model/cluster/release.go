@@ -21,9 +21,9 @@ func ReleaseOf(compat string) Release {
 	return Release318
 }
 
-// Words returns the text that release r printed for result. Older releases knew fewer results and printed
+// Message returns the text that release r printed for result. Older releases knew fewer results and printed
 // "Unknown" for the others (docs/dev/rhcs/clusvcadm.md, "Result line and result codes").
-func (r Release) Words(result Result) string {
+func (r Release) Message(result Result) string {
 	last := Warning
 	switch r {
 	case Release3012:

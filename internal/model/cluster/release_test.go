@@ -19,7 +19,7 @@ func TestReleaseWords(t *testing.T) {
 		{"5", Denied, "Unknown"},
 		{"5", Success, "Success"},
 	} {
-		if got := ReleaseOf(c.compat).Words(c.result); got != c.want {
+		if got := ReleaseOf(c.compat).Message(c.result); got != c.want {
 			t.Errorf("RHCS_COMPAT=%s: %d is %q; want %q", c.compat, c.result, got, c.want)
 		}
 	}

@@ -29,7 +29,7 @@ const (
 	Warning           Result = -19 // completed with a problem, such as a disable that could not stop everything
 )
 
-var resultWords = map[Result]string{
+var resultMessages = map[Result]string{
 	Success:           "Success",
 	Yes:               "Yes",
 	No:                "No",
@@ -56,7 +56,7 @@ var resultWords = map[Result]string{
 
 // String returns the text that clusvcadm prints, or "Unknown" for an undefined result.
 func (r Result) String() string {
-	if s, ok := resultWords[r]; ok {
+	if s, ok := resultMessages[r]; ok {
 		return s
 	}
 	return "Unknown"

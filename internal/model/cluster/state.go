@@ -20,13 +20,13 @@ const (
 	Migrating                        // RHEL 5 only
 )
 
-var stateWords = [...]string{"stopped", "starting", "started", "stopping", "failed", "uninitialized",
+var stateNames = [...]string{"stopped", "starting", "started", "stopping", "failed", "uninitialized",
 	"checking", "recoverable", "recovering", "disabled", "migrating"}
 
 // String returns the name that clustat prints, or "Unknown" for an undefined state.
 func (s State) String() string {
-	if i := int(s - Stopped); i >= 0 && i < len(stateWords) {
-		return stateWords[i]
+	if i := int(s - Stopped); i >= 0 && i < len(stateNames) {
+		return stateNames[i]
 	}
 	return "Unknown"
 }

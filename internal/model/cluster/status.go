@@ -146,8 +146,8 @@ type Service struct {
 	NotReady []NotReady `json:"not_ready,omitempty"`
 	// FailedResources names the failed non-critical resources, separated by commas.
 	FailedResources string `json:"failed_resources,omitempty"`
-	// AwaitsRoom is set while a lack of memory or strict anti-affinity keeps the service from starting.
-	AwaitsRoom bool `json:"awaits_room,omitempty"`
+	// AwaitsCapacity is set while a lack of memory or strict anti-affinity keeps the service from starting.
+	AwaitsCapacity bool `json:"awaits_room,omitempty"`
 	// Retrying is set while the cluster repeats the start of a service that is down.
 	Retrying bool `json:"retrying,omitempty"`
 	// Size is the memory and CPU count of the VM, or the total of all VMs inside the service.

@@ -48,14 +48,14 @@ func (d *Document) Advice() Faults {
 	}
 	elements := byName(nodes)
 	for _, n := range c.Nodes {
-		byHand := slices.IndexFunc(n.Fence, func(m FenceMethod) bool {
+		override := slices.IndexFunc(n.Fence, func(m FenceMethod) bool {
 			return slices.ContainsFunc(m.Devices, func(d Device) bool { return manual[d.Name] })
 		})
 		e := elements["clusternode:"+n.Name]
 		switch {
-		case byHand == 0 && len(n.Fence) == 1:
+		case override == 0 && len(n.Fence) == 1:
 			r.fault(Advice, e, "", "clusternode %q has only fence_manual: if it fails, its services stay down until an administrator runs fence_ack_manual", n.Name)
-		case byHand >= 0 && byHand < len(n.Fence)-1:
+		case override >= 0 && override < len(n.Fence)-1:
 			r.fault(Advice, e, "", "clusternode %q has fence methods after fence_manual: they are never tried; put fence_manual last", n.Name)
 		}
 	}

@@ -16,16 +16,16 @@ import (
 // configurations. st is the cluster status; if st is nil, service changes are omitted.
 func (d *Document) Beside(running *Document, changes []Change, st *cluster.Status) Faults {
 	var faults Faults
-	say := func(severity Severity, element, key, value, format string, args ...any) {
+	report := func(severity Severity, element, key, value, format string, args ...any) {
 		faults = append(faults, d.FaultAt(severity, element, key, value, fmt.Sprintf(format, args...)))
 	}
 	config, _ := d.Config()
 	now, _ := running.Config()
 	if config.Name != now.Name {
-		say(Error, "cluster", "name", config.Name, "the running cluster is named %q, and an update cannot change the name", now.Name)
+		report(Error, "cluster", "name", config.Name, "the running cluster is named %q, and an update cannot change the name", now.Name)
 	}
 	if config.Version <= now.Version {
-		say(Error, "cluster", "config_version", strconv.Itoa(config.Version), "config_version %d must be greater than the active version, %d", config.Version, now.Version)
+		report(Error, "cluster", "config_version", strconv.Itoa(config.Version), "config_version %d must be greater than the active version, %d", config.Version, now.Version)
 	}
 	faults = append(faults, d.NeedsFullStop(now)...)
 	if st == nil {
@@ -41,7 +41,7 @@ func (d *Document) Beside(running *Document, changes []Change, st *cluster.Statu
 			severity = Warning
 		}
 		element, name, _ := strings.Cut(change.Service, ":")
-		say(severity, element, "name", name, "%s (%s)", change, consequence(change))
+		report(severity, element, "name", name, "%s (%s)", change, consequence(change))
 	}
 	return faults
 }
@@ -53,7 +53,7 @@ func Starts(after *Config, st cluster.Status) (starts []Change) {
 	}
 	configured := after.ServicesByName()
 	for _, s := range st.Services {
-		tried := s.Retrying || s.AwaitsRoom // the cluster starts it as soon as it can, also without an update
+		tried := s.Retrying || s.AwaitsCapacity // the cluster starts it as soon as it can, also without an update
 		if s.State == cluster.Stopped && s.Flags&cluster.Frozen == 0 && !tried && configured[s.Name] != nil {
 			starts = append(starts, Change{Subject: s.Name, Text: "is stopped", Service: s.Name, Effect: Resumed})
 		}
@@ -65,8 +65,8 @@ func Starts(after *Config, st cluster.Status) (starts []Change) {
 func Describe(changes []Change, after *Config, st cluster.Status) (lines []string) {
 	consequence := Consequences(after, st)
 	for _, c := range slices.Concat(changes, Starts(after, st)) {
-		if words := consequence(c); words != "" {
-			lines = append(lines, fmt.Sprintf("%s (%s)", c, words))
+		if text := consequence(c); text != "" {
+			lines = append(lines, fmt.Sprintf("%s (%s)", c, text))
 		} else {
 			lines = append(lines, c.String())
 		}

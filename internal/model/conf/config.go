@@ -185,8 +185,8 @@ type Service struct {
 
 	Children bool // the service has child resources, so it cannot be migrated
 	VM       *VM  // for type vm only
-	// Machines are the names of the VMs nested in the service, as written in the file.
-	Machines []string `json:",omitempty"`
+	// VMs are the names of the VMs nested in the service, as written in the file.
+	VMs []string `json:"Machines,omitempty"`
 	// Resources identifies everything in the service that must not be active on two nodes at once,
 	// including the service itself. Each name, address and device attribute yields one type:value entry,
 	// such as service:db, ip:10.0.0.5, fs:data, fs:/dev/sdb1 or vm:inner.

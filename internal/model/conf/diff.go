@@ -104,9 +104,9 @@ type property struct {
 	hidden     string // a second value that is compared but never shown, because it may be a secret
 }
 
-func find(words []property, key string) *property {
-	if i := slices.IndexFunc(words, func(w property) bool { return w.key == key }); i >= 0 {
-		return &words[i]
+func find(props []property, key string) *property {
+	if i := slices.IndexFunc(props, func(w property) bool { return w.key == key }); i >= 0 {
+		return &props[i]
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func Parse(name string, text []byte) (*Document, error) {
 		if err := d.tree.ReadFromString(unwrap(src, s.tags)); err != nil {
 			return nil, Faults{d.unreadable(err)}
 		}
-		if !d.place(s.tags) {
+		if !d.matchTags(s.tags) {
 			return nil, Faults{{File: name, Line: 1, Column: 1, Message: "cannot determine the element structure: expected well-formed XML"}}
 		}
 	} else if !s.lost {
@@ -146,9 +146,9 @@ func (d *Document) root() *etree.Element {
 	return d.tree.Root()
 }
 
-// place pairs each element of the tree with its scanned tag, in document order. It reports whether the two
+// matchTags pairs each element of the tree with its scanned tag, in document order. It reports whether the two
 // sequences match.
-func (d *Document) place(tags []tag) bool {
+func (d *Document) matchTags(tags []tag) bool {
 	d.tags = make(map[*etree.Element]*tag, len(tags))
 	var walk func(e *etree.Element) bool
 	walk = func(e *etree.Element) bool {

@@ -36,20 +36,20 @@ func (c *Config) Exposure(found, waits bool) string {
 // home directory. A file is skipped if stat fails. An empty argument disables the corresponding check.
 func (c *Config) Exposed(file, home string) []string {
 	var found []string
-	look := func(path string, forbidden fs.FileMode, why, mode string) {
+	visit := func(path string, forbidden fs.FileMode, why, mode string) {
 		fi, err := os.Stat(path)
 		if err == nil && fi.Mode().IsRegular() && fi.Mode().Perm()&forbidden != 0 {
 			found = append(found, fmt.Sprintf("%s has mode %04o: %s; expected %s", path, fi.Mode().Perm(), why, mode))
 		}
 	}
 	if file != "" {
-		look(file, 0o022, "anyone who can write it can run programs as root on all nodes", "0640")
+		visit(file, 0o022, "anyone who can write it can run programs as root on all nodes", "0640")
 		if c.Secrets.any() {
-			look(file, 0o004, "every user can read the passwords in it", "0640")
+			visit(file, 0o004, "every user can read the passwords in it", "0640")
 		}
 	}
 	if c.KeyFile != "" {
-		look(c.KeyFile, 0o077, "anyone who can read the corosync key can join and control the cluster", "0400")
+		visit(c.KeyFile, 0o077, "anyone who can read the corosync key can join and control the cluster", "0400")
 	}
 	if home == "" {
 		return found
@@ -57,10 +57,10 @@ func (c *Config) Exposed(file, home string) []string {
 	keys, _ := filepath.Glob(filepath.Join(home, ".ssh", "id_*")) // Glob fails only for an invalid pattern.
 	for _, key := range keys {
 		if !strings.HasSuffix(key, ".pub") {
-			look(key, 0o077, "anyone who can read it can log in to the other nodes", "0600")
+			visit(key, 0o077, "anyone who can read it can log in to the other nodes", "0600")
 		}
 	}
-	look(filepath.Join(home, ".ssh", "authorized_keys"), 0o022, "anyone who can write it can log in to this node", "0600")
+	visit(filepath.Join(home, ".ssh", "authorized_keys"), 0o022, "anyone who can write it can log in to this node", "0600")
 	return found
 }
 

@@ -38,8 +38,8 @@ type Fault struct {
 	Severity Severity
 }
 
-// Place returns the position, such as "cluster.conf:12:9".
-func (f Fault) Place() string {
+// Position returns the position, such as "cluster.conf:12:9".
+func (f Fault) Position() string {
 	if f.Line == 0 {
 		return f.File
 	}
@@ -50,9 +50,9 @@ func (f Fault) Place() string {
 // "warning: " or "advice: " precedes the message.
 func (f Fault) String() string {
 	if f.Severity <= Unpushable {
-		return f.Place() + ": " + f.Message
+		return f.Position() + ": " + f.Message
 	}
-	return f.Place() + ": " + f.Severity.String() + ": " + f.Message
+	return f.Position() + ": " + f.Severity.String() + ": " + f.Message
 }
 
 // Faults lists the problems of a file, sorted by line and column.

@@ -82,12 +82,12 @@ type Tally struct {
 	Needed int
 }
 
-// Tally counts the votes of `nodes`, a subset of the corosync membership `ring`. byHand is the value set with
-// `cman_tool expected`, or 0. If byHand is 0 and expected_votes is too low to trust (see QuorumCounts),
+// Tally counts the votes of `nodes`, a subset of the corosync membership `ring`. manualFenceResult is the value set with
+// `cman_tool expected`, or 0. If manualFenceResult is 0 and expected_votes is too low to trust (see QuorumCounts),
 // Needed is a majority of all votes.
-func (c *Config) Tally(nodes, ring cluster.NodeIDs, byHand int) Tally {
-	t := Tally{Nodes: c.VotesOf(nodes), Device: c.Device().Votes, Needed: c.Quorum(ring, c.ExpectedAfter(ring, byHand))}
-	if byHand == 0 && !c.QuorumCounts(nodes) {
+func (c *Config) Tally(nodes, ring cluster.NodeIDs, override int) Tally {
+	t := Tally{Nodes: c.VotesOf(nodes), Device: c.Device().Votes, Needed: c.Quorum(ring, c.ExpectedAfter(ring, override))}
+	if override == 0 && !c.QuorumCounts(nodes) {
 		t.Needed = c.Majority()
 	}
 	return t

@@ -171,8 +171,8 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 		full := svc.FullName()
 		svc.Resources = claims(nil, map[string]bool{}, e, shared)
 		for _, name := range svc.Resources {
-			if machine, ok := strings.CutPrefix(name, "vm:"); ok && name != full {
-				svc.Machines = append(svc.Machines, machine)
+			if vm, ok := strings.CutPrefix(name, "vm:"); ok && name != full {
+				svc.VMs = append(svc.VMs, vm)
 			}
 		}
 		switch {

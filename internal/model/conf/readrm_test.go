@@ -71,7 +71,7 @@ func TestServices(t *testing.T) {
 	if !c.Service("vm:a").VM.NoKill {
 		t.Error("of two vm:a the second was read")
 	}
-	if s := c.Service("service:z"); !s.Children || s.VM != nil || !slices.Equal(s.Machines, []string{"inner"}) ||
+	if s := c.Service("service:z"); !s.Children || s.VM != nil || !slices.Equal(s.VMs, []string{"inner"}) ||
 		!slices.Equal(s.Resources, []string{"service:z", "vm:inner", "fs:data", "fs:/dev/sdb1", "ip:10.0.0.5/24"}) {
 		t.Errorf("service:z = %+v; want children, no VM, and what is in it", s)
 	}

@@ -31,9 +31,9 @@ func TestFaultTimeout(t *testing.T) {
 		{`fault_fencing="1"`, `<vm name="v"/>`, 0, "fault_fencing has no effect without fault_timeout"},
 	} {
 		c, faults := faultDocument(t, tt.rm, tt.inside).Config()
-		said := fmt.Sprint(faults)
-		if got := c.Services[0].VM.FaultTimeout; got != tt.want || !strings.Contains(said, tt.warning) || tt.warning == "" && strings.Contains(said, "fault_") {
-			t.Errorf("<rm %s>%s: %v, %s; want %v, %q", tt.rm, tt.inside, got, said, tt.want, tt.warning)
+		output := fmt.Sprint(faults)
+		if got := c.Services[0].VM.FaultTimeout; got != tt.want || !strings.Contains(output, tt.warning) || tt.warning == "" && strings.Contains(output, "fault_") {
+			t.Errorf("<rm %s>%s: %v, %s; want %v, %q", tt.rm, tt.inside, got, output, tt.want, tt.warning)
 		}
 	}
 }

@@ -203,7 +203,7 @@ func tables() string {
 		if len(r.Attrs) > 0 {
 			b.WriteString(".Bl -tag -width Ds\n")
 			for _, a := range r.Attrs {
-				fmt.Fprintf(&b, ".It Cm %s Pq %s\n", a.Name, strings.Join(slices.DeleteFunc([]string{kindWords(a), a.unitWords(), a.defaultWords()},
+				fmt.Fprintf(&b, ".It Cm %s Pq %s\n", a.Name, strings.Join(slices.DeleteFunc([]string{kindText(a), a.unitText(), a.defaultText()},
 					func(s string) bool { return s == "" }), ", "))
 				sentences(&b, a.Meaning)
 				if a.Origin == Extension {
@@ -220,13 +220,13 @@ func tables() string {
 	return b.String()
 }
 
-func kindWords(a Attribute) string { return strings.ReplaceAll(string(a.Kind), "|", " | ") }
+func kindText(a Attribute) string { return strings.ReplaceAll(string(a.Kind), "|", " | ") }
 
-func (a Attribute) unitWords() string {
+func (a Attribute) unitText() string {
 	return map[string]string{"ms": "milliseconds", "s": "seconds"}[a.Unit] + map[bool]string{true: a.Unit}[a.Unit != "ms" && a.Unit != "s"]
 }
 
-func (a Attribute) defaultWords() string {
+func (a Attribute) defaultText() string {
 	if a.Default == "" {
 		return ""
 	}

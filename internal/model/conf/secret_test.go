@@ -48,9 +48,9 @@ func TestSecretsAreHidden(t *testing.T) {
 			if text == "hunter2" && around == "%s%s" || text == "4711" && around == "%s%s" {
 				continue // a short one counts as a word
 			}
-			said := strings.ReplaceAll(around, "%s", text)
-			if got := c.Secrets.Redact(said); strings.Contains(got, text) || !strings.Contains(got, conf.Redacted) {
-				t.Errorf("Hide(%q) = %q", said, got)
+			output := strings.ReplaceAll(around, "%s", text)
+			if got := c.Secrets.Redact(output); strings.Contains(got, text) || !strings.Contains(got, conf.Redacted) {
+				t.Errorf("Hide(%q) = %q", output, got)
 			}
 		}
 	}

@@ -77,7 +77,7 @@ func (d *Document) summaries() []summary {
 // totemProperties returns the numeric <totem> settings in the order of totemNumbers. `given` holds the
 // settings from the file; any other setting has its default value, if there is one.
 func totemProperties(given []Attr) []property {
-	var words []property
+	var props []property
 	for _, number := range totemNumbers {
 		w := property{key: number.key, value: count(number.own)}
 		for _, a := range given {
@@ -85,22 +85,22 @@ func totemProperties(given []Attr) []property {
 				w.value = a.Value
 			}
 		}
-		words = append(words, w)
+		props = append(props, w)
 	}
-	return words
+	return props
 }
 
 // section returns the summary of one element. Attributes that are not among the given properties are
 // compared, but their values are not shown.
-func section(e *etree.Element, subject string, words ...property) summary {
+func section(e *etree.Element, subject string, props ...property) summary {
 	if e != nil {
 		for _, a := range e.Attr {
-			if key := a.FullKey(); find(words, key) == nil {
-				words = append(words, property{key: key, hidden: a.Value})
+			if key := a.FullKey(); find(props, key) == nil {
+				props = append(props, property{key: key, hidden: a.Value})
 			}
 		}
 	}
-	return summary{subject: subject, properties: words}
+	return summary{subject: subject, properties: props}
 }
 
 // byName indexes the children of parent by "tag:name", using ref as the name if it is set. The first of
@@ -155,14 +155,14 @@ func unread(e *etree.Element, but ...string) []summary {
 // properties returns the properties of a service. Commands are compared but not shown, because they may
 // hold secrets.
 func (s Service) properties() []property {
-	words := []property{{key: "name"}, {key: "ref"},
+	props := []property{{key: "name"}, {key: "ref"},
 		{key: "domain", value: s.Domain}, {key: "autostart", value: bit(s.Autostart)}, {key: "exclusive", value: strconv.Itoa(s.Exclusive)},
-		{key: "recovery", value: orWord(s.Recovery, "restart")}, {key: "max_restarts", value: strconv.Itoa(s.MaxRestarts)},
+		{key: "recovery", value: orDefault(s.Recovery, "restart")}, {key: "max_restarts", value: strconv.Itoa(s.MaxRestarts)},
 		{key: "restart_expire_time", value: sec(s.RestartExpire)}, {key: "depend", value: s.Depend}, {key: "depend_mode", value: s.DependMode},
 		{key: "anti_affinity", value: s.AntiAffinity.Group}, {key: "anti_affinity_strict", value: bit(s.AntiAffinity.Strict)},
 		{key: "priority", value: strconv.Itoa(s.Priority)}}
 	if vm := s.VM; vm != nil {
-		words = append(words, property{key: "xmlfile", value: vm.XMLFile}, property{key: "path", value: vm.Path}, property{key: "snapshot", value: vm.Snapshot},
+		props = append(props, property{key: "xmlfile", value: vm.XMLFile}, property{key: "path", value: vm.Path}, property{key: "snapshot", value: vm.Snapshot},
 			property{key: "migrate", value: vm.Migrate}, property{key: "migrate_options", hidden: vm.MigrateOptions},
 			property{key: "tunnelled", value: yes(vm.Tunnelled)}, property{key: "migration_mapping", value: vm.Mapping}, property{key: "use_virsh", value: vm.UseVirsh},
 			property{key: "status_program", hidden: vm.StatusProgram}, property{key: "hypervisor", value: vm.Hypervisor},
@@ -175,14 +175,14 @@ func (s Service) properties() []property {
 			property{key: "status interval", value: sec(vm.StatusInterval)}, property{key: "status timeout", value: sec(vm.StatusTimeout)},
 			property{key: "deep status interval", value: sec(vm.DeepInterval)}, property{key: "deep status timeout", value: sec(vm.DeepTimeout)})
 	}
-	return words
+	return props
 }
 
 // fenceProperties describes a node's fencing. `shown` lists the device names of each method. `hidden` holds
 // the method names and the device arguments, which are compared but never displayed.
 func fenceProperties(n Node) (shown, hidden string) {
 	var methods []string
-	tell := func(devices []Device) string {
+	report := func(devices []Device) string {
 		var names []string
 		for _, d := range devices {
 			names = append(names, d.Name)
@@ -193,11 +193,11 @@ func fenceProperties(n Node) (shown, hidden string) {
 		return strings.Join(names, "+")
 	}
 	for _, m := range n.Fence {
-		methods = append(methods, tell(m.Devices))
+		methods = append(methods, report(m.Devices))
 		hidden += "method " + m.Name + "\x00"
 	}
 	if len(n.Unfence) > 0 {
-		methods = append(methods, "unfence "+tell(n.Unfence))
+		methods = append(methods, "unfence "+report(n.Unfence))
 	}
 	return strings.Join(methods, ", "), hidden
 }
@@ -206,16 +206,16 @@ func fenceProperties(n Node) (shown, hidden string) {
 const plain = "agent ipaddr ip ipport port plug action option delay lanplus ssl secure power_wait power_timeout login_timeout shell_timeout retry_on method"
 
 func deviceProperties(attrs []Attr) []property {
-	var words []property
+	var props []property
 	for _, a := range attrs {
 		if hasWord(plain, a.Key) {
-			words = append(words, property{key: a.Key, value: a.Value})
+			props = append(props, property{key: a.Key, value: a.Value})
 		} else {
 			// The NUL distinguishes an empty value from a missing one.
-			words = append(words, property{key: a.Key, hidden: a.Value + "\x00"})
+			props = append(props, property{key: a.Key, hidden: a.Value + "\x00"})
 		}
 	}
-	return words
+	return props
 }
 
 func bit(b bool) string {
@@ -243,7 +243,7 @@ func count(n int) string {
 func ms(d time.Duration) string  { return count(int(d / time.Millisecond)) }
 func sec(d time.Duration) string { return strconv.FormatInt(int64(d/time.Second), 10) }
 
-func orWord(s, otherwise string) string {
+func orDefault(s, otherwise string) string {
 	if s == "" {
 		return otherwise
 	}

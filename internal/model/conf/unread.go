@@ -31,14 +31,14 @@ var unreadOf = map[string][]Attr{
 		{"threads", "corosync does not use encryption threads"},
 		{"vsftype", "votequorum provides quorum"},
 		{"clear_node_high_bit", "node IDs are always explicit"},
-		{"rrp_problem_count_timeout", linkWords}, {"rrp_problem_count_threshold", linkWords},
-		{"rrp_problem_count_mcast_threshold", linkWords}, {"rrp_token_expired_timeout", linkWords},
-		{"rrp_autorecovery_check_timeout", linkWords},
+		{"rrp_problem_count_timeout", linkText}, {"rrp_problem_count_threshold", linkText},
+		{"rrp_problem_count_mcast_threshold", linkText}, {"rrp_token_expired_timeout", linkText},
+		{"rrp_autorecovery_check_timeout", linkText},
 	},
 	"quorumd": {
-		{"use_uptime", "heartbeats never depend on the time of day"}, {"log_facility", diskWords}, {"log_level", diskWords},
+		{"use_uptime", "heartbeats never depend on the time of day"}, {"log_facility", diskText}, {"log_level", diskText},
 	},
-	"rm": {{"status_child_max", checkWords}, {"statusmax", checkWords}, {"transition_throttling", "events are processed immediately"}},
+	"rm": {{"status_child_max", checkText}, {"statusmax", checkText}, {"transition_throttling", "events are processed immediately"}},
 	"dlm": {{"timewarn", "DLM no longer has this warning"}, {"enable_deadlk", "DLM no longer detects deadlocks"},
 		{"enable_quorum", "lock recovery always requires quorum"}},
 	"gfs_controld": {{"enable_withdraw", "the kernel handles GFS2 withdrawal"}},
@@ -47,9 +47,9 @@ var unreadOf = map[string][]Attr{
 }
 
 const (
-	checkWords = "cmand schedules status checks itself"
-	linkWords  = "link failure and recovery times are derived from the token timeout"
-	diskWords  = "the quorum disk logs to qdiskd.log"
+	checkText = "cmand schedules status checks itself"
+	linkText  = "link failure and recovery times are derived from the token timeout"
+	diskText  = "the quorum disk logs to qdiskd.log"
 )
 
 // unreadElements maps each element that RHCS supported and Fangnetz ignores to the reason.
@@ -99,9 +99,9 @@ func (r *reader) unreadInService(e, from *etree.Element) {
 // unreadNames returns the ignored attributes of an element as a space-separated list. The element's
 // schema rule accepts them (Rule.Other).
 func unreadNames(element string) string {
-	words := ""
+	text := ""
 	for _, u := range unreadOf[element] {
-		words += " " + u.Key
+		text += " " + u.Key
 	}
-	return words
+	return text
 }

@@ -8,8 +8,8 @@ import (
 
 // Value is an attribute or the text of an element, anywhere in a definition.
 type Value struct {
-	// Place is the path below <domain>, such as devices/serial/log@file or os/kernel.
-	Place   string
+	// Path is the path below <domain>, such as devices/serial/log@file or os/kernel.
+	Path    string
 	Text    string
 	element *etree.Element
 }
@@ -32,23 +32,23 @@ func (d *Document) Values() (values []Value, foreign []string) {
 	var walk func(parent *etree.Element, prefix string)
 	walk = func(parent *etree.Element, prefix string) {
 		for _, e := range parent.ChildElements() {
-			place := prefix + e.FullTag()
-			if place == "metadata" { // libvirt does not interpret <metadata>.
+			path := prefix + e.FullTag()
+			if path == "metadata" { // libvirt does not interpret <metadata>.
 				continue
 			}
 			if e.Space != "" || strings.HasPrefix(e.SelectAttrValue("xmlns", ""), "http://libvirt.org/schemas/domain/") {
-				foreign = append(foreign, place)
+				foreign = append(foreign, path)
 				continue
 			}
 			if text := strings.TrimSpace(e.Text()); text != "" {
-				values = append(values, Value{place, text, e})
+				values = append(values, Value{path, text, e})
 			}
 			for _, a := range e.Attr {
 				if a.Value != "" {
-					values = append(values, Value{place + "@" + a.Key, a.Value, e})
+					values = append(values, Value{path + "@" + a.Key, a.Value, e})
 				}
 			}
-			walk(e, place+"/")
+			walk(e, path+"/")
 		}
 	}
 	walk(d.root, "")

@@ -52,7 +52,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	case err != nil, local.InTransition:
 		return nil, Soon, err
 	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
-		located = k.learnPlaces(ctx, svc, &local)
+		located = k.learnStorage(ctx, svc, &local)
 		change, err = k.capture(ctx, svc, role, local, base, stored)
 	case local.Running, base.Version.Compare(role.Version) < 0:
 		// Do nothing: the cluster does not know yet that the VM runs only here, or this node lacks the newest
@@ -84,7 +84,7 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	incomplete := !base.Empty() || local.Transient && !base.Transient
 	if arrived && local.Exists && domxml.SameUUID(local.UUID, base.UUID) && incomplete {
 		err := k.Host.CompleteArrival(ctx, svc, base.Record)
-		if base.Places = local.Places; err == nil {
+		if base.Storage = local.Storage; err == nil {
 			local, err = k.read(ctx, svc, base.Record)
 		}
 		if err != nil || local.InTransition {

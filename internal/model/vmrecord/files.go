@@ -66,7 +66,7 @@ func (d Directory) Write(service, name string, data []byte) error {
 	for _, dir := range []string{d.root, d.Path(service, "")} {
 		err := os.Mkdir(dir, 0o700)
 		if err == nil {
-			err = d.disk.SyncFolder(filepath.Dir(dir))
+			err = d.disk.SyncDir(filepath.Dir(dir))
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return err

@@ -61,7 +61,7 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 		if err != nil {
 			return Record{}, err
 		}
-		return Record{Disks: endangered(local.Disks, file.Text), Places: r.Places}, k.prepareOther(ctx, svc, local, r)
+		return Record{Disks: endangered(local.Disks, file.Text), Storage: r.Storage}, k.prepareOther(ctx, svc, local, r)
 	}
 	if newest.IsZero() && former == "" {
 		r.Definition, r.NVRAM, r.TPM, r.Metadata = definition, newerState(local.NVRAM, r.NVRAM), newerState(local.TPM, r.TPM), local.Metadata

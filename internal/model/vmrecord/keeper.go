@@ -18,7 +18,7 @@ type Host interface {
 	ReadState(ctx context.Context, svc conf.Service, base Record) (Local, error)
 	// Locate returns the storage that holds an image, which is named as in Disk.Source. The result is zero if
 	// the image does not exist. An error means that the storage did not respond.
-	Locate(ctx context.Context, svc conf.Service, image string) (Place, error)
+	Locate(ctx context.Context, svc conf.Service, image string) (ImageStorage, error)
 	// InstallState writes the state files of a stopped VM. The snapshots and checkpoints of r replace the
 	// existing ones as soon as the domain exists.
 	InstallState(ctx context.Context, svc conf.Service, r Record) error
@@ -90,11 +90,11 @@ func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local,
 	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {
 		base.Disks, base.File = endangered(base.Disks, local.Definition), FileState{Node: base.File.Node, UUID: base.File.UUID, Named: base.File.Named}
 		if local.Running { // the places describe the disks of the former VM
-			base.Places = nil
+			base.Storage = nil
 		}
 		local, err = k.Host.ReadState(ctx, svc, base)
 	}
-	local.Places = base.Places
+	local.Storage = base.Storage
 	local.followFile(base)
 	return local, err
 }

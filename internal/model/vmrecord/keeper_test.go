@@ -26,7 +26,9 @@ func (h *stubHost) ReadState(_ context.Context, _ conf.Service, base Record) (Lo
 	}
 	return h.local, nil
 }
-func (h *stubHost) Locate(context.Context, conf.Service, string) (Place, error) { return Place{}, nil }
+func (h *stubHost) Locate(context.Context, conf.Service, string) (ImageStorage, error) {
+	return ImageStorage{}, nil
+}
 
 func (h *stubHost) InstallState(context.Context, conf.Service, Record) error { return nil }
 

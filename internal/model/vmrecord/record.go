@@ -46,8 +46,8 @@ type Record struct {
 	Definition string
 	Transient  bool `json:",omitempty"`
 	// Disks are the writable disks that the VM last ran on.
-	Disks  []Disk `json:",omitempty"`
-	Places Places `json:",omitempty"` // empty in a record of release 0.3 or 0.4
+	Disks   []Disk     `json:",omitempty"`
+	Storage StorageMap `json:"Places,omitempty"` // empty in a record of release 0.3 or 0.4
 	// File describes the XML file from which cluster.conf creates the VM. It is zero if there is none.
 	File FileState `json:",omitzero"`
 	// NVRAM and TPM are nil if the VM has no such device, or if its state is on a shared file system.

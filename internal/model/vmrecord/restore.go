@@ -10,8 +10,8 @@ import (
 
 // Forget selects what a restore does not take over from the newest record.
 type Forget struct {
-	Disks  bool // the images that the VM last ran on
-	Places bool // the kind of storage that holds each image
+	Disks   bool // the images that the VM last ran on
+	Storage bool // the kind of storage that holds each image
 }
 
 // Restore reads the stored copy `id` of a VM's record, and returns it encoded, to be proposed as the newest
@@ -23,8 +23,8 @@ func (k Keeper) Restore(svc *conf.Service, id string, forget Forget) ([]byte, er
 		return nil, err
 	}
 	newest := k.newest(svc)
-	if c.Places = nil; !forget.Places {
-		c.Places = newest.Places
+	if c.Storage = nil; !forget.Storage {
+		c.Storage = newest.Storage
 	}
 	if c.Disks, c.File = nil, (FileState{}); !forget.Disks {
 		c.Disks, c.File = newest.Disks, newest.File

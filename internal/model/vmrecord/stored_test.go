@@ -33,7 +33,7 @@ func TestFilesOfReleases(t *testing.T) {
 		}
 		stored.Keeps(t, text, r)
 		for image, want := range map[string]Kind{"/vm/a": SharedStorage, "/dev/drbd0": ReplicatedStorage, "/scratch": LocalStorage} {
-			if got := r.Places[image].Kind; got != want {
+			if got := r.Storage[image].Kind; got != want {
 				t.Errorf("the storage of %s is %q; want %q", image, got, want)
 			}
 		}

@@ -63,7 +63,7 @@ func (d Disk) WriteFile(path string, text []byte, mode fs.FileMode) error {
 	if err := d.replace(path, path, text, mode); err != nil {
 		return err
 	}
-	return d.SyncFolder(filepath.Dir(path))
+	return d.SyncDir(filepath.Dir(path))
 }
 
 // Replace is like WriteFile, for a file that the program itself maintains. The file always gets the given
@@ -72,7 +72,7 @@ func (d Disk) Replace(path string, text []byte, mode fs.FileMode) error {
 	if err := d.replace(path, "", text, mode); err != nil {
 		return err
 	}
-	return d.SyncFolder(filepath.Dir(path))
+	return d.SyncDir(filepath.Dir(path))
 }
 
 // Overwrite writes text in place over the file at path, which must have the same length. Overwrite needs no
@@ -106,7 +106,7 @@ func (d Disk) Stage(path string, text []byte) (string, error) {
 	path = Follow(path)
 	err := d.replace(path+staged, path, text, newMode)
 	if err == nil {
-		err = d.SyncFolder(filepath.Dir(path))
+		err = d.SyncDir(filepath.Dir(path))
 	}
 	return path + staged, err
 }
@@ -124,7 +124,7 @@ func (d Disk) Activate(path string, text []byte) error {
 	if err := os.Rename(path+staged, path); err != nil {
 		return fmt.Errorf("cannot activate the staged configuration: %v", err)
 	}
-	return d.SyncFolder(filepath.Dir(path))
+	return d.SyncDir(filepath.Dir(path))
 }
 
 // Discard removes the staged file. If there is none, it succeeds without writing anything.
@@ -137,7 +137,7 @@ func (d Disk) Discard(path string) error {
 	if err := os.Remove(path + staged); err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("cannot discard staged configuration: %v", err)
 	}
-	return d.SyncFolder(filepath.Dir(path))
+	return d.SyncDir(filepath.Dir(path))
 }
 
 // replace replaces the file at path with text, without syncing the directory. `like` is the path of a
@@ -191,8 +191,8 @@ func (d Disk) beside(path, like string, text []byte, mode fs.FileMode) (next str
 	return f.Name(), f.Close()
 }
 
-// SyncFolder syncs a directory, which makes renames in it durable.
-func (d Disk) SyncFolder(dir string) error {
+// SyncDir syncs a directory, which makes renames in it durable.
+func (d Disk) SyncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return fmt.Errorf("cannot sync directory %s: %v", dir, err)

@@ -160,11 +160,11 @@ func TestWriteFailsWhole(t *testing.T) {
 	if err := WriteFile(filepath.Join(dir, "none", "cluster.conf"), []byte("one"), 0o640); err == nil {
 		t.Error("writing into a missing folder succeeded")
 	}
-	folder := filepath.Join(dir, "cluster.conf")
-	if err := os.Mkdir(folder, 0o700); err != nil {
+	directory := filepath.Join(dir, "cluster.conf")
+	if err := os.Mkdir(directory, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := WriteFile(folder, []byte("one"), 0o640); err == nil {
+	if err := WriteFile(directory, []byte("one"), 0o640); err == nil {
 		t.Error("writing over a folder succeeded")
 	}
 	alone(t, dir, "cluster.conf")

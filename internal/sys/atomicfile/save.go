@@ -37,7 +37,7 @@ func Save(path string, text []byte) error {
 	if err := rename(next, path); err != nil {
 		return err
 	}
-	return Disk{}.SyncFolder(filepath.Dir(path))
+	return Disk{}.SyncDir(filepath.Dir(path))
 }
 
 // keep hard-links the file at path to path.old, if the file exists. If linking fails, it renames the file.

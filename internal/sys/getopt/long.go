@@ -18,9 +18,9 @@ type Long struct {
 }
 
 // LongError reports an invalid long option. Programs print it after their own name and a colon.
-type LongError struct{ words string }
+type LongError struct{ text string }
 
-func (e *LongError) Error() string { return e.words }
+func (e *LongError) Error() string { return e.text }
 
 // ParseLong is like Parse, but handles long options as getopt_long(3) does. An argument may follow an
 // equals sign or be the next word, and a name may be abbreviated to any unambiguous prefix. A long option
@@ -54,11 +54,11 @@ func longOption(word string, rest *[]string, longs []Long) (Option, error) {
 	for _, other := range found[1:] {
 		// A prefix is not ambiguous if all matching names are aliases of the same short option.
 		if other.Letter != l.Letter || other.Arg != l.Arg || l.Letter == 0 {
-			words := fmt.Sprintf("option '--%s' is ambiguous; possibilities:", word)
+			text := fmt.Sprintf("option '--%s' is ambiguous; possibilities:", word)
 			for _, f := range found {
-				words += fmt.Sprintf(" '--%s'", f.Name)
+				text += fmt.Sprintf(" '--%s'", f.Name)
 			}
-			return Option{}, &LongError{words}
+			return Option{}, &LongError{text}
 		}
 	}
 	switch {

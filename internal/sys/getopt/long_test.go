@@ -32,15 +32,15 @@ func TestParseLong(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []Option
-			words := ""
+			text := ""
 			for opt, err := range ParseLong(c.args, "n:v:wC", longs) {
 				got = append(got, opt)
 				if err != nil {
-					words += err.Error()
+					text += err.Error()
 				}
 			}
-			if !slices.Equal(got, c.want) || words != c.err {
-				t.Errorf("ParseLong(%q) = %+v, %q; want %+v, %q", c.args, got, words, c.want, c.err)
+			if !slices.Equal(got, c.want) || text != c.err {
+				t.Errorf("ParseLong(%q) = %+v, %q; want %+v, %q", c.args, got, text, c.want, c.err)
 			}
 		})
 	}

@@ -22,12 +22,12 @@ func Tail(limit int) *Buffer { return &Buffer{limit: limit, tail: true} }
 func (b *Buffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	room := b.limit - len(b.data)
-	b.truncated = b.truncated || len(p) > room
+	space := b.limit - len(b.data)
+	b.truncated = b.truncated || len(p) > space
 	if b.tail {
-		b.data = append(b.data, p...)[max(0, len(p)-room):]
+		b.data = append(b.data, p...)[max(0, len(p)-space):]
 	} else {
-		b.data = append(b.data, p[:min(len(p), room)]...)
+		b.data = append(b.data, p[:min(len(p), space)]...)
 	}
 	return len(p), nil
 }

@@ -37,20 +37,20 @@ type Dialer struct {
 	File string            // the only config file (ssh -F); if empty, the user and system files
 	Warn func(text string) // reports ignored content in a file, once until the warning changes; may be nil
 
-	ssh  string // the ssh program; if empty, "ssh"
-	mu   sync.Mutex
-	said map[string]string // the last warning, by file
+	ssh    string // the ssh program; if empty, "ssh"
+	mu     sync.Mutex
+	warned map[string]string // the last warning, by file
 }
 
 // warn reports a problem in a file, unless text repeats the last warning for that file. An empty text
 // means that the file has no problem, and resets the last warning.
 func (d *Dialer) warn(file, text string) {
 	d.mu.Lock()
-	news := d.said[file] != text
-	if d.said == nil {
-		d.said = map[string]string{}
+	news := d.warned[file] != text
+	if d.warned == nil {
+		d.warned = map[string]string{}
 	}
-	d.said[file] = text
+	d.warned[file] = text
 	d.mu.Unlock()
 	if news && text != "" && d.Warn != nil {
 		d.Warn(text)
@@ -83,7 +83,7 @@ func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 	until, _ := ctx.Deadline()
 	for {
 		c, err := d.login(ctx, s)
-		switch _, away := errors.AsType[turnedAway](err); {
+		switch _, away := errors.AsType[rejectedError](err); {
 		case err == nil:
 			return c, nil
 		case away:
@@ -97,12 +97,12 @@ func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 	}
 }
 
-// turnedAway reports that the host closed the connection before its SSH banner. `words` holds the text that
+// rejectedError reports that the host closed the connection before its SSH banner. `text` holds the text that
 // the host sent instead, if any.
-type turnedAway struct{ words string }
+type rejectedError struct{ text string }
 
-func (t turnedAway) Error() string {
-	return fmt.Sprintf("the remote sshd rejected the connection (%s); check its limit on concurrent logins (MaxStartups in sshd_config) and its bans (fail2ban, hosts.deny, PerSourcePenalties); add the nodes to PerSourcePenaltyExemptList", cmp.Or(t.words, "no reason given"))
+func (t rejectedError) Error() string {
+	return fmt.Sprintf("the remote sshd rejected the connection (%s); check its limit on concurrent logins (MaxStartups in sshd_config) and its bans (fail2ban, hosts.deny, PerSourcePenalties); add the nodes to PerSourcePenaltyExemptList", cmp.Or(t.text, "no reason given"))
 }
 
 // greeted is a connection that records the first bytes that the host sends.
@@ -113,8 +113,8 @@ type greeted struct {
 
 func (g *greeted) Read(b []byte) (int, error) {
 	n, err := g.Conn.Read(b)
-	if room := 255 - len(g.begin); room > 0 {
-		g.begin = append(g.begin, b[:min(n, room)]...)
+	if space := 255 - len(g.begin); space > 0 {
+		g.begin = append(g.begin, b[:min(n, space)]...)
 	}
 	return n, err
 }
@@ -155,7 +155,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 			return nil, fmt.Errorf("the login did not complete: %w", context.Cause(ctx))
 		}
 		if _, proxy := raw.(*proxyConn); !proxy && !bytes.Contains(far.begin, []byte("SSH-")) {
-			return nil, turnedAway{strings.TrimSpace(string(far.begin))}
+			return nil, rejectedError{strings.TrimSpace(string(far.begin))}
 		}
 		return nil, s.failure(raw, err)
 	}

@@ -59,15 +59,15 @@ func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
 	stdout, stderr := proc.Head(1<<20), proc.Head(4<<10)
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	err := proc.Run(ctx, cmd)
-	said := strings.Join(strings.Split(strings.TrimSpace(stderr.String()), "\n"), "; ")
+	output := strings.Join(strings.Split(strings.TrimSpace(stderr.String()), "\n"), "; ")
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, os.ErrNotExist),
-		err != nil && ctx.Err() == nil && strings.Contains(said, "usage:"): // The installed ssh does not support -G.
+		err != nil && ctx.Err() == nil && strings.Contains(output, "usage:"): // The installed ssh does not support -G.
 		return d.read(to)
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("ssh -G %s: %w", to.Host, context.Cause(ctx))
-	case err != nil && said != "":
-		return nil, errors.New(said) // ssh's message names the file and line
+	case err != nil && output != "":
+		return nil, errors.New(output) // ssh's message names the file and line
 	case err != nil:
 		return nil, fmt.Errorf("ssh -G %s: %w", to.Host, err)
 	case stdout.Truncated():

@@ -132,9 +132,9 @@ Match all
 					}
 				})
 			}
-			for host, words := range bad {
-				if s, err := resolve(t, simple, program, Destination{Host: host}); err == nil || reader == "ours" && !strings.Contains(err.Error(), words) {
-					t.Errorf("%s: %+v, %v; want an error about %s", host, s, err, words)
+			for host, text := range bad {
+				if s, err := resolve(t, simple, program, Destination{Host: host}); err == nil || reader == "ours" && !strings.Contains(err.Error(), text) {
+					t.Errorf("%s: %+v, %v; want an error about %s", host, s, err, text)
 				}
 			}
 		})

@@ -28,8 +28,8 @@ func TestKnownHostsCommand(t *testing.T) {
 		write(t, s.dir+"/known_hosts", tt.file+"\n")
 		s.configure(t, "StrictHostKeyChecking yes", "KnownHostsCommand "+tt.command)
 		_, err := s.dial(t, nil)
-		if in, said := s.real(t); !strings.Contains(fmt.Sprint(err), tt.want) || in != (err == nil) {
-			t.Errorf("%+v: Dial = %v; ssh logs in: %v, %s", tt, err, in, said)
+		if in, output := s.real(t); !strings.Contains(fmt.Sprint(err), tt.want) || in != (err == nil) {
+			t.Errorf("%+v: Dial = %v; ssh logs in: %v, %s", tt, err, in, output)
 		}
 	}
 }

@@ -188,7 +188,7 @@ func (s *server) connect(t *testing.T, strict, known string) (*Conn, error) {
 }
 
 // real asks the ssh command whether it gets in.
-func (s *server) real(t *testing.T) (in bool, said string) {
+func (s *server) real(t *testing.T) (in bool, output string) {
 	t.Helper()
 	prereq.Programs(t, "ssh")
 	out, err := exec.Command("ssh", "-F", s.dir+"/config", "-o", "BatchMode=yes", "node2", "true").CombinedOutput()
@@ -305,14 +305,14 @@ func TestHostKeys(t *testing.T) {
 				if _, err := s.connect(t, "yes", string(now)); err != nil {
 					t.Errorf("the second time: %v", err)
 				}
-				if in, said := s.real(t); !in {
-					t.Errorf("ssh does not take what was added: %s", said)
+				if in, output := s.real(t); !in {
+					t.Errorf("ssh does not take what was added: %s", output)
 				}
 			}
 			write(t, file, tt.known)
 			s.configure(t, "StrictHostKeyChecking "+tt.strict)
-			if in, said := s.real(t); in != (err == nil) {
-				t.Errorf("ssh gets in: %v, and we: %v; it says %s", in, err, said)
+			if in, output := s.real(t); in != (err == nil) {
+				t.Errorf("ssh gets in: %v, and we: %v; it says %s", in, err, output)
 			}
 		})
 	}
@@ -361,8 +361,8 @@ func TestHostKeyAlias(t *testing.T) {
 			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("Dial = %v; want %q", err, tt.want)
 			}
-			if in, said := s.real(t); in != (err == nil) {
-				t.Errorf("ssh gets in: %v; %s", in, said)
+			if in, output := s.real(t); in != (err == nil) {
+				t.Errorf("ssh gets in: %v; %s", in, output)
 			}
 		})
 	}
@@ -421,8 +421,8 @@ func TestHostCertificates(t *testing.T) {
 			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("Dial = %v; want %q", err, tt.want)
 			}
-			if in, said := s.real(t); in != (err == nil) {
-				t.Errorf("ssh gets in: %v; %s", in, said)
+			if in, output := s.real(t); in != (err == nil) {
+				t.Errorf("ssh gets in: %v; %s", in, output)
 			}
 		})
 	}
@@ -461,8 +461,8 @@ func TestUserCertificates(t *testing.T) {
 			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("Dial = %v; want %q", err, tt.want)
 			}
-			if in, said := s.real(t); in != (err == nil) {
-				t.Errorf("ssh gets in: %v; %s", in, said)
+			if in, output := s.real(t); in != (err == nil) {
+				t.Errorf("ssh gets in: %v; %s", in, output)
 			}
 		})
 	}
@@ -476,8 +476,8 @@ func TestHostKeyAlgorithms(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "no matching host key type: the server offers rsa-sha2-") || !strings.Contains(err.Error(), "ssh-ed25519") {
 		t.Errorf("Dial = %v", err)
 	}
-	if in, said := s.real(t); in {
-		t.Errorf("ssh gets in: %s", said)
+	if in, output := s.real(t); in {
+		t.Errorf("ssh gets in: %s", output)
 	}
 	s.configure(t, "StrictHostKeyChecking no", "HostKeyAlgorithms ssh-ed25519,rsa-sha2-256")
 	if _, err := s.dial(t, nil); err != nil {

@@ -89,7 +89,7 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		c.boots++
 		n := &Node{cancel: cancel, ended: make(chan struct{})}
 		o := daemon.Options{
-			Config: c.ConfigFile(id), StateDir: state, Self: local.Self{Boot: fmt.Sprint("boot", c.boots), Host: fmt.Sprint("host", c.World.Boots(id))},
+			Config: c.ConfigFile(id), StateDir: state, Self: local.Self{RunID: fmt.Sprint("boot", c.boots), BootID: fmt.Sprint("host", c.World.Boots(id))},
 			Channel: c.Net.Join(id), Fencer: c.World, Hypervisor: simhost.Hypervisor{Host: host}, Services: simhost.Agents{Host: host},
 			Reconfigure: func(context.Context, *conf.Config, int) error { return nil },
 			Log:         slog.New(slog.NewTextHandler(c.logTo(), nil)).With("on", id),

@@ -85,7 +85,7 @@ func (w *World) Define(name string, id cluster.NodeID) {
 }
 
 // Stall has each migration of a machine stay half-way until it is aborted.
-func (w *World) Stall(name string) { w.Tell("migrate", full(name), 0, simhost.Stalls) }
+func (w *World) Stall(name string) { w.Inject("migrate", full(name), 0, simhost.Stalls) }
 
 // PowerOff ends all that runs on a node.
 func (w *World) PowerOff(id cluster.NodeID) {
@@ -121,7 +121,7 @@ func (w *World) Fail(action, name string, fails bool) {
 	case action == "start":
 		how = simhost.Anyway
 	}
-	w.Tell(action, name, 0, how)
+	w.Inject(action, name, 0, how)
 }
 
 // Break makes a node's power switch fail, or work again.
@@ -133,7 +133,7 @@ func (w *World) Lie(id cluster.NodeID, lying bool) {
 	if lying {
 		how = simhost.Lies
 	}
-	w.Tell("fence", id.String(), 0, how)
+	w.Inject("fence", id.String(), 0, how)
 }
 
 // Fence cuts a node's power. It names the device that cluster.conf has for that.

@@ -25,7 +25,7 @@ func formAbsenceRig(t *testing.T, hosts int) *rig {
 // qemuPIDs returns the processes of the rig's VMs on a host.
 func (r *rig) qemuPIDs(h *Host) (pids []int) {
 	for _, home := range r.homes {
-		for _, p := range h.Processes(QEMU(machineOf(home))) {
+		for _, p := range h.Processes(QEMU(homeVM(home))) {
 			pids = append(pids, p.pid)
 		}
 	}
@@ -81,7 +81,7 @@ func TestSlowRestart(t *testing.T) {
 	host3, both := r.Host("host3"), []*Host{r.host1, r.host2}
 	started := func() {
 		for _, h := range both {
-			awaitService(t, time.Minute, "vm:"+machineOf(h), "started "+h.ClusterName(), both...)
+			awaitService(t, time.Minute, "vm:"+homeVM(h), "started "+h.ClusterName(), both...)
 		}
 	}
 	r.endUnit(t, host3)

@@ -11,7 +11,7 @@ import (
 // power switch is out of order: only the host itself can end what runs there.
 func TestNodeAloneEndsItsMachines(t *testing.T) {
 	const T = 30 * time.Second
-	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 3, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	text := strings.Replace(Article{Version: 1, Services: true}.Text(s.Hosts), "<rm ", `<rm inquorate_timeout="30" `, 1)
 	for _, h := range s.Hosts {

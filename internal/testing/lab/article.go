@@ -67,13 +67,13 @@ func (a Article) Text(hosts []*Host) string {
 // it only while that host is up. autostart is off, so that the administrator's
 // first clusvcadm -e is what starts them.
 func services(hosts []*Host) string {
-	var domains, machines strings.Builder
+	var domains, vms strings.Builder
 	for _, h := range hosts {
 		fmt.Fprintf(&domains, `            <failoverdomain name="kvm-node%d" ordered="0" restricted="0">
                 <failoverdomainnode name="%s" priority="1"/>
             </failoverdomain>
 `, h.number, h.ClusterName())
-		fmt.Fprintf(&machines, `        <vm name="vm%d" domain="kvm-node%d" autostart="0"/>
+		fmt.Fprintf(&vms, `        <vm name="vm%d" domain="kvm-node%d" autostart="0"/>
 `, h.number, h.number)
 	}
 	return fmt.Sprintf(`    <rm status_poll_interval="2">
@@ -81,5 +81,5 @@ func services(hosts []*Host) string {
 %s        </failoverdomains>
         <resources/>
 %s    </rm>
-`, domains.String(), machines.String())
+`, domains.String(), vms.String())
 }

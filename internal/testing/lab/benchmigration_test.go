@@ -61,7 +61,7 @@ const (
 // virsh moves a guest that the cluster does not manage.
 func (l migrationLab) compareInTurn(b *testing.B) {
 	memGuest{"unmanaged", benchBallast, 0, 0, ""}.install(b, l.Hosts)
-	l.machines["unmanaged"] = l.Watch("unmanaged")
+	l.watches["unmanaged"] = l.Watch("unmanaged")
 	run(b, l.host1, "virsh", "start", "unmanaged")
 	results := samples{}
 	for b.Loop() {

@@ -34,8 +34,8 @@ func TestCcs(t *testing.T) {
 	at2, at3 := s.host2.ClusterName(), host3.ClusterName()
 	run(t, s.host1, "ccs", "-i", "-h", at2, "--addnode", at3, "--setcman", "--sync", "--activate")
 	s.sameFile(t, s.Hosts)
-	if said := run(t, s.host1, "ccs", "-i", "-h", at3, "--checkconf"); said != "All nodes in sync.\n" {
-		t.Errorf("checkconf says %q", said)
+	if output := run(t, s.host1, "ccs", "-i", "-h", at3, "--checkconf"); output != "All nodes in sync.\n" {
+		t.Errorf("checkconf says %q", output)
 	}
 	boot(host3)
 	const all, votes = "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate"
@@ -51,8 +51,8 @@ func TestCcs(t *testing.T) {
 				t.Errorf("%s %s goes by version %s; want %s", when, h.Name, now, version)
 			}
 		}
-		if said := run(t, host3, "ccs", "-i", "--lsservices"); !strings.Contains(said, "service: name=later\n") {
-			t.Errorf("%s the edit is gone: %s", when, said)
+		if output := run(t, host3, "ccs", "-i", "--lsservices"); !strings.Contains(output, "service: name=later\n") {
+			t.Errorf("%s the edit is gone: %s", when, output)
 		}
 		if out := try(t, s.host1, "ccs", "-i", "--checkconf"); out.Exit != 1 || out.Stdout != "Node: "+at3+" does not match\n" {
 			t.Errorf("%s checkconf = %+v", when, out)
@@ -82,8 +82,8 @@ func TestCcs(t *testing.T) {
 	run(t, s.host1, "ccs", "-i", "-h", at3, "--sync", "--activate")
 	eventually(t, 30*time.Second, "the service is known everywhere", func() string {
 		for _, h := range s.Hosts {
-			if said := run(t, h, "clustat"); !strings.Contains(said, "service:later") {
-				return h.Name + " does not know it:\n" + said
+			if output := run(t, h, "clustat"); !strings.Contains(output, "service:later") {
+				return h.Name + " does not know it:\n" + output
 			}
 		}
 		return ""
@@ -101,8 +101,8 @@ func TestCcs(t *testing.T) {
 		t.Errorf("an edit where cmand does not run = %+v", out)
 	}
 	eventually(t, 30*time.Second, "the edit is in force", func() string {
-		if said := run(t, host3, "clustat"); strings.Contains(said, "service:later") {
-			return said
+		if output := run(t, host3, "clustat"); strings.Contains(output, "service:later") {
+			return output
 		}
 		return ""
 	})

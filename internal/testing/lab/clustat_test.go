@@ -156,8 +156,8 @@ func checkNeverTwice(t *testing.T, guest string, w *Watch) {
 
 func (s *story) checkNeverTwice(t *testing.T, guest string) {
 	t.Helper()
-	checkNeverTwice(t, guest, s.machines[guest])
-	if s.machines[guest].Last().Boot == "" {
+	checkNeverTwice(t, guest, s.watches[guest])
+	if s.watches[guest].Last().Boot == "" {
 		t.Errorf("%s said nothing", guest)
 	}
 	if t.Failed() {

@@ -59,12 +59,12 @@ func oneWayLink(t *testing.T, token time.Duration, from, to string) {
 	survivors := slices.DeleteFunc(slices.Clone(r.Hosts), func(h *Host) bool { return h == victim })
 	settled := func() {
 		t.Helper()
-		awaitService(t, limit, "vm:"+machineOf(victim), "started "+survivors[0].ClusterName(), survivors...)
+		awaitService(t, limit, "vm:"+homeVM(victim), "started "+survivors[0].ClusterName(), survivors...)
 		for _, h := range survivors {
-			if at, err := h.Started(machineOf(h)); err != nil || at.After(began) {
-				t.Fatalf("%s did not keep running on %s (%v)", machineOf(h), h.Name, err)
+			if at, err := h.Started(homeVM(h)); err != nil || at.After(began) {
+				t.Fatalf("%s did not keep running on %s (%v)", homeVM(h), h.Name, err)
 			}
-			r.checkNeverTwice(t, machineOf(h))
+			r.checkNeverTwice(t, homeVM(h))
 		}
 	}
 	settled()
@@ -84,12 +84,12 @@ func oneWayLink(t *testing.T, token time.Duration, from, to string) {
 	t.Logf("%s gave up joining after %.1fs", victim.Name, time.Since(booted).Seconds())
 	settled()
 
-	must(receiver.Hear(t.Context()))
+	must(receiver.Undeafen(t.Context()))
 	must(victim.Ensure(t.Context(), "cmand"))
 	r.awaitMembers(t, limit, r.Hosts...)
 	for _, h := range survivors {
-		if at, err := h.Started(machineOf(h)); err != nil || at.After(began) {
-			t.Errorf("%s did not keep running on %s (%v)", machineOf(h), h.Name, err)
+		if at, err := h.Started(homeVM(h)); err != nil || at.After(began) {
+			t.Errorf("%s did not keep running on %s (%v)", homeVM(h), h.Name, err)
 		}
 	}
 	if slices.ContainsFunc(r.PowerEvents(booted), func(e PowerEvent) bool { return strings.HasPrefix(e.Asked, "set") }) {

@@ -38,7 +38,7 @@ while True:
 // becomes of that, and the host can still be left in order.
 func TestNothingOutsideCostsTheNode(t *testing.T) {
 	prereq.Long(t)
-	s := &story{Lab: start(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	for _, h := range s.Hosts {
 		if err := h.WriteFile(confFile, Article{Version: 1, Services: true}.Text(s.Hosts), 0o640); err != nil {

@@ -36,7 +36,7 @@ func TestFabric(t *testing.T) {
 	}{
 		{"every host registers before it is given anything", (*fabricRig).registers},
 		{"a host that left the ring loses its key, and its machines go elsewhere", (*fabricRig).preempted},
-		{"it is kept out until it was booted", (*fabricRig).keptOut},
+		{"it is kept out until it was booted", (*fabricRig).excluded},
 		{"who was never registered cannot be cut off", (*fabricRig).neverRegistered},
 	}
 	for _, step := range prereq.ByTier(steps[:2], steps) {
@@ -63,7 +63,7 @@ func (r *fabricRig) registers(t *testing.T) {
 		if got := r.disk.key(h); !strings.HasSuffix(got, fmt.Sprintf("%04d", h.number-1)) {
 			t.Errorf("%s has the key %q", h.Name, got)
 		}
-		if got := tells(t, r.host1).problem(h); got != "" {
+		if got := detailsOf(t, r.host1).problem(h); got != "" {
 			t.Errorf("%s has the problem %q", h.Name, got)
 		}
 	}
@@ -98,9 +98,9 @@ func (r *fabricRig) preempted(t *testing.T) {
 		[]string{r.host1.ClusterName(), "Success", `method "fabric", device "disk", agent fence_scsi`})
 }
 
-// keptOut: cmand comes back to a host that was not booted. What runs there ends,
+// excluded: cmand comes back to a host that was not booted. What runs there ends,
 // whichever host started it, and none registers.
-func (r *fabricRig) keptOut(t *testing.T) {
+func (r *fabricRig) excluded(t *testing.T) {
 	_, before := r.disk.asked(0)
 	eventually(t, 60*time.Second, "cmand of host3 has ended, and its watchdog process", func() string {
 		if n := len(r.host3.Processes(Named("cmand"))); n > 0 {
@@ -120,7 +120,7 @@ func (r *fabricRig) keptOut(t *testing.T) {
 		if got := clustat(t, r.host1).member(r.host3.ClusterName()); got != "online 1, manager 0" {
 			return got
 		}
-		if got := tells(t, r.host1).problem(r.host3); !strings.Contains(got, "fenced from shared storage") || !strings.Contains(got, "reboot") {
+		if got := detailsOf(t, r.host1).problem(r.host3); !strings.Contains(got, "fenced from shared storage") || !strings.Contains(got, "reboot") {
 			return fmt.Sprintf("%q", got)
 		}
 		return ""
@@ -153,7 +153,7 @@ func (r *fabricRig) keptOut(t *testing.T) {
 	if got := r.disk.key(r.host3); got != r.key3 {
 		t.Errorf("after its boot host3 has the key %q; want %q", got, r.key3)
 	}
-	if got := tells(t, r.host1).problem(r.host3); got != "" {
+	if got := detailsOf(t, r.host1).problem(r.host3); got != "" {
 		t.Errorf("after its boot host3 has the problem %q", got)
 	}
 }
@@ -176,7 +176,7 @@ func (r *fabricRig) neverRegistered(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, 30*time.Second, "clustat says that host2 has no storage", func() string {
-		if got := tells(t, r.host1).problem(r.host2); !strings.Contains(got, "fence_scsi") {
+		if got := detailsOf(t, r.host1).problem(r.host2); !strings.Contains(got, "fence_scsi") {
 			return fmt.Sprintf("%q", got)
 		}
 		return ""
@@ -188,7 +188,7 @@ func (r *fabricRig) neverRegistered(t *testing.T) {
 	awaitDark(t, 60*time.Second, r.host2)
 	t.Logf("host2 was dark after %.1fs", time.Since(began).Seconds())
 	eventually(t, time.Minute, "the fencing is over", func() string {
-		if f := tells(t, r.host1).victim(r.host2); f != nil {
+		if f := detailsOf(t, r.host1).victim(r.host2); f != nil {
 			return fmt.Sprintf("%+v", *f)
 		}
 		return ""
@@ -238,7 +238,7 @@ func TestFabricSplit(t *testing.T) {
 			return "registered: " + got
 		}
 	})
-	guest := machineOf(loser)
+	guest := homeVM(loser)
 	awaitService(t, 90*time.Second, "vm:"+guest, "started "+winner.ClusterName(), winner)
 	t.Logf("%s lost its key, its machine was moved %.1fs after the cut", loser.Name, time.Since(cut).Seconds())
 	eventually(t, 60*time.Second, guest+" counts on "+winner.Name, counts(t, winner, guest))
@@ -246,5 +246,5 @@ func TestFabricSplit(t *testing.T) {
 		t.Errorf("%s has %d processes on %s, which has lost its key", guest, n, loser.Name)
 	}
 	r.checkNeverTwice(t, guest)
-	r.checkNeverTwice(t, machineOf(winner))
+	r.checkNeverTwice(t, homeVM(winner))
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // 5: QEMU dies under vm1, on host2 since the migration.
-func (s *story) recoverMachine(t *testing.T) {
+func (s *story) recoverVM(t *testing.T) {
 	before := clustat(t, s.host1).restarts("vm:vm1")
 	run(t, s.host2, "pkill", "-9", "-f", "guest=vm1,")
 	eventually(t, 30*time.Second, "the restart is counted", func() string {

@@ -58,11 +58,11 @@ func (r *rig) form(t *testing.T, homes ...*Host) {
 	t.Helper()
 	r.homes, r.version = homes, 1
 	for _, h := range homes {
-		guest := machineOf(h)
+		guest := homeVM(h)
 		if err := h.Define(t.Context(), Guest{Name: guest, Unit: h.number}); err != nil {
 			t.Fatal(err)
 		}
-		r.machines[guest] = r.Watch(guest)
+		r.watches[guest] = r.Watch(guest)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -81,17 +81,17 @@ func (r *rig) form(t *testing.T, homes ...*Host) {
 	}
 	r.awaitMembers(t, 60*time.Second, r.Hosts...)
 	for _, h := range homes {
-		eventually(t, 60*time.Second, machineOf(h)+" counts on "+h.Name, counts(t, h, machineOf(h)))
+		eventually(t, 60*time.Second, homeVM(h)+" counts on "+h.Name, counts(t, h, homeVM(h)))
 	}
 }
 
-// machineOf is the guest whose home is the host.
-func machineOf(h *Host) string { return fmt.Sprintf("vm%d", h.number) }
+// homeVM is the guest whose home is the host.
+func homeVM(h *Host) string { return fmt.Sprintf("vm%d", h.number) }
 
 // newRig makes hosts for a test of fencing.
 func newRig(t *testing.T, hosts int, more ...string) *rig {
 	t.Helper()
-	s := &story{Lab: start(t, hosts, append(programs(t), more...)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, hosts, append(programs(t), more...)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	return &rig{story: s}
 }
@@ -147,8 +147,8 @@ type details struct {
 	Fencing []fencing
 }
 
-// tells asks the host's clustat --json; empty while it does not answer.
-func tells(t testing.TB, h *Host) details {
+// detailsOf asks the host's clustat --json; empty while it does not answer.
+func detailsOf(t testing.TB, h *Host) details {
 	t.Helper()
 	var d details
 	out := try(t, h, "clustat", "--json")
@@ -216,9 +216,9 @@ func wantFencing(t *testing.T, got []entry, want ...[]string) {
 			t.Errorf("the history lacks the fencing %q", w)
 			continue
 		}
-		for _, words := range w {
-			if e := got[i]; !strings.Contains(e.From+" "+e.Result+": "+e.Reason, words) {
-				t.Errorf("fencing %d in the history is %+v; want %q in it", i+1, e, words)
+		for _, text := range w {
+			if e := got[i]; !strings.Contains(e.From+" "+e.Result+": "+e.Reason, text) {
+				t.Errorf("fencing %d in the history is %+v; want %q in it", i+1, e, text)
 			}
 		}
 	}

@@ -41,7 +41,7 @@ var incarnation = regexp.MustCompile(`Cluster Generation: (\d+)`)
 // TestGenkey changes the key under a running guest, and admits a host that missed the change
 // once it has the file. It also activates a key that was only stored, as by release 0.3.
 func TestGenkey(t *testing.T) {
-	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 3, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	host3, began := s.Host("host3"), time.Now()
 	boot := func() {
@@ -87,10 +87,10 @@ func TestGenkey(t *testing.T) {
 	if n := strings.Count(log(s.host1), nameIsKey); n != 1 {
 		t.Errorf("the log says %d times that the key is the name; want once", n)
 	}
-	check := func(says string) {
+	check := func(message string) {
 		t.Helper()
-		if said := run(t, s.host1, "ccs_tool", "check", "-v"); strings.Contains(said, nameIsKey) != (says != "") || !strings.Contains(said, says) {
-			t.Errorf("check says\n%s\nwant %q", said, says)
+		if output := run(t, s.host1, "ccs_tool", "check", "-v"); strings.Contains(output, nameIsKey) != (message != "") || !strings.Contains(output, message) {
+			t.Errorf("check says\n%s\nwant %q", output, message)
 		}
 	}
 	check(nameIsKey + ": ")
@@ -104,8 +104,8 @@ func TestGenkey(t *testing.T) {
 		t.Helper()
 		ring := incarnation.FindString(run(t, s.host1, "cman_tool", "status"))
 		started := time.Now()
-		if said := run(t, s.host2, append([]string{"ccs_tool", "genkey"}, args...)...); !strings.Contains(said, "key is active on") {
-			t.Fatalf("genkey says %q", said)
+		if output := run(t, s.host2, append([]string{"ccs_tool", "genkey"}, args...)...); !strings.Contains(output, "key is active on") {
+			t.Fatalf("genkey says %q", output)
 		}
 		t.Logf("changed in %v; %s, then %s", time.Since(started), ring, incarnation.FindString(run(t, s.host1, "cman_tool", "status")))
 		old := key

@@ -105,7 +105,7 @@ func (h *Host) switchOn(ctx context.Context) error {
 	case h.container:
 		return h.startContainer(ctx)
 	case h.image != "":
-		return h.startMachine(ctx)
+		return h.startVirtualHost(ctx)
 	}
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Args = []string{hostArg0, h.dir, h.Logs()}

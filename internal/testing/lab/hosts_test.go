@@ -80,9 +80,9 @@ func try(t testing.TB, h *Host, argv ...string) Output {
 // eventually waits until holds says "", and fails with what it said last.
 func eventually(t testing.TB, limit time.Duration, what string, holds func() string) {
 	t.Helper()
-	var said string
+	var output string
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline); {
-		if said = holds(); said == "" {
+		if output = holds(); output == "" {
 			return
 		}
 		select {
@@ -91,7 +91,7 @@ func eventually(t testing.TB, limit time.Duration, what string, holds func() str
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
-	t.Fatalf("not within %s: %s: %s", limit, what, said)
+	t.Fatalf("not within %s: %s: %s", limit, what, output)
 }
 
 // counts says "" once the guest counted further on the host than it had.

@@ -13,7 +13,7 @@ import (
 // are there; their votes make them quorate, and the others, named by addresses
 // without a host, are taken for off.
 func largeText(hosts []*Host, version int) string {
-	var nodes, devices, machines strings.Builder
+	var nodes, devices, vms strings.Builder
 	for id := 1; id <= 16; id++ {
 		name, votes := fmt.Sprintf("%s%d", links[Cluster].prefix, 100+id), 1
 		if id <= len(hosts) {
@@ -27,7 +27,7 @@ func largeText(hosts []*Host, version int) string {
 `, id, links[Public].prefix, 100+id)
 	}
 	for n := range 2000 {
-		fmt.Fprintf(&machines, `    <vm name="vm%04d" domain="first" autostart="0" recovery="relocate" max_restarts="%d" restart_expire_time="300"/>
+		fmt.Fprintf(&vms, `    <vm name="vm%04d" domain="first" autostart="0" recovery="relocate" max_restarts="%d" restart_expire_time="300"/>
 `, n, version%9)
 	}
 	return fmt.Sprintf(`<?xml version="1.0"?>
@@ -46,7 +46,7 @@ func largeText(hosts []*Host, version int) string {
     </failoverdomains>
 %s  </rm>
 </cluster>
-`, version, nodes.String(), devices.String(), hosts[0].ClusterName(), hosts[1].ClusterName(), machines.String())
+`, version, nodes.String(), devices.String(), hosts[0].ClusterName(), hosts[1].ClusterName(), vms.String())
 }
 
 // BenchmarkUpdate is ccs_tool update from the command's start to its end, with

@@ -101,7 +101,7 @@ func (h *Host) plugIn(ctx context.Context, pid int) error {
 
 // unplug removes the host's cables at once; the kernel would take its time.
 func (h *Host) unplug() {
-	for i := range machineNICs {
+	for i := range virtualHostNICs {
 		_ = ip(context.Background(), "link del "+h.nicPort(i)+"\n")
 	}
 }
@@ -126,7 +126,7 @@ func (h *Host) setCut(ctx context.Context, l Link, cut bool, state string) error
 }
 
 // Deafen makes the host lose a share, in percent, of all that comes from the
-// others on the cluster link, while they still hear it; until [Host.Hear] or
+// others on the cluster link, while they still hear it; until [Host.Undeafen] or
 // its next boot.
 func (h *Host) Deafen(ctx context.Context, percent int, others ...*Host) error {
 	rules := "table inet deaf {\n chain input {\n  type filter hook input priority 0\n"
@@ -144,8 +144,8 @@ func (h *Host) Deafen(ctx context.Context, percent int, others ...*Host) error {
 	return err
 }
 
-// Hear ends Deafen; that the host hears already is no error.
-func (h *Host) Hear(ctx context.Context) error {
+// Undeafen ends Deafen; that the host hears already is no error.
+func (h *Host) Undeafen(ctx context.Context) error {
 	_, err := h.Run(ctx, "nft", "delete", "table", "inet", "deaf")
 	return err
 }

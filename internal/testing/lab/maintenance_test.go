@@ -28,8 +28,8 @@ func TestMaintenance(t *testing.T) {
 	r.form(t, r.host1, r.host2)
 	pids := func() (all []int) {
 		for _, h := range r.homes {
-			awaitService(t, 2*time.Minute, "vm:"+machineOf(h), "started "+h.ClusterName(), r.Hosts...)
-			for _, p := range h.Processes(QEMU(machineOf(h))) {
+			awaitService(t, 2*time.Minute, "vm:"+homeVM(h), "started "+h.ClusterName(), r.Hosts...)
+			for _, p := range h.Processes(QEMU(homeVM(h))) {
 				all = append(all, p.pid)
 			}
 		}
@@ -66,7 +66,7 @@ func TestMaintenance(t *testing.T) {
 	r.notFenced(t, began)
 
 	// With cmand dead and the BMC unreachable, only the re-armed watchdog can end the VM.
-	guest := machineOf(r.host2)
+	guest := homeVM(r.host2)
 	r.host2.SetSwitch(Switch{Mute: true})
 	r.host2.Signal(syscall.SIGKILL, Named("cmand"))
 	eventually(t, 2*time.Minute, "the watchdog kills "+guest, func() string {

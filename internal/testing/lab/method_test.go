@@ -91,7 +91,7 @@ func (r *methodRig) wrongPlug(t *testing.T) {
 				t.Fatalf("vm3 runs on %s while host3 is in the ring", h.Name)
 			}
 		}
-		switch f = tells(t, r.host1).victim(r.host3); {
+		switch f = detailsOf(t, r.host1).victim(r.host3); {
 		case f == nil:
 			return "nobody fences host3"
 		case len(f.Tried) == 0 || f.Tried[0].Error == "":
@@ -168,7 +168,7 @@ func (r *methodRig) slowAgents(t *testing.T) {
 	}
 	t.Logf("the first agent ended after %.1fs, host1 was dark %.1fs later", ended.Sub(hangs).Seconds(), time.Since(ended).Seconds())
 	eventually(t, time.Minute, "the fencing is over", func() string {
-		if f := tells(t, r.host2).victim(r.host1); f != nil {
+		if f := detailsOf(t, r.host2).victim(r.host1); f != nil {
 			return fmt.Sprintf("%+v", *f)
 		}
 		return ""

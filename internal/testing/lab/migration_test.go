@@ -26,13 +26,13 @@ type memGuest struct {
 type migrationLab struct{ *story }
 
 func newMigrationLab(t testing.TB, guests ...memGuest) migrationLab {
-	s := &story{Lab: start(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
 	c := &vmCluster{story: s}
 	for _, g := range guests {
 		g.install(t, s.Hosts)
 		c.vms += fmt.Sprintf(`<vm name=%q %s><action name="stop" timeout="1"/></vm>`, g.name, g.attributes)
-		s.machines[g.name] = s.Watch(g.name)
+		s.watches[g.name] = s.Watch(g.name)
 		run(t, s.host1, "virsh", "start", g.name)
 	}
 	text := strings.Replace(c.conf(), `token="2000"`, `token="10000"`, 1)
@@ -74,7 +74,7 @@ func (l migrationLab) running(t testing.TB, vm string) (owner, other *Host) {
 	t.Helper()
 	since := time.Now()
 	eventually(t, vmDeadline, vm+" runs exactly once", func() string {
-		last := l.machines[vm].Last()
+		last := l.watches[vm].Last()
 		if owner, other = l.host1, l.host2; last.Host == other.Name {
 			owner, other = other, owner
 		}
@@ -150,7 +150,7 @@ func (l migrationLab) wantOn(t *testing.T, vm string, want *Host) {
 		t.Fatalf("%s runs on %s; want %s", vm, got.Name, want.Name)
 	}
 	l.checkNeverTwice(t, vm)
-	if seen, _ := l.machines[vm].Seen(); seen[0].Boot != seen[len(seen)-1].Boot {
+	if seen, _ := l.watches[vm].Seen(); seen[0].Boot != seen[len(seen)-1].Boot {
 		t.Fatalf("%s was restarted", vm)
 	}
 }

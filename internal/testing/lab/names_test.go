@@ -15,7 +15,7 @@ import (
 func TestNames(t *testing.T) {
 	prereq.Long(t)
 	const silent = "192.168.10.250" // of the public link
-	s := &story{Lab: start(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	began := time.Now()
 	for _, h := range s.Hosts {

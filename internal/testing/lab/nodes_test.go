@@ -14,7 +14,7 @@ import (
 // a pushed file alone, while two machines run on.
 func TestNodesComeAndGo(t *testing.T) {
 	prereq.Long(t)
-	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 3, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	host3, two, began := s.Host("host3"), s.Hosts[:2], time.Now()
 	old := Article{Version: 1, Services: true}.Text(s.Hosts) // host3 has been away since
@@ -37,7 +37,7 @@ func TestNodesComeAndGo(t *testing.T) {
 		if err := s.host1.Define(t.Context(), Guest{Name: guest, Unit: i + 1}); err != nil {
 			t.Fatal(err)
 		}
-		s.machines[guest] = s.Watch(guest)
+		s.watches[guest] = s.Watch(guest)
 		run(t, s.host1, "clusvcadm", "-e", "vm:"+guest, "-m", two[i].FQDN())
 		eventually(t, 60*time.Second, guest+" counts on "+two[i].Name, counts(t, two[i], guest))
 	}

@@ -13,7 +13,7 @@ import (
 // host1 must not mount the disk until host2 has finished its slow stop.
 func TestReaddedService(t *testing.T) {
 	prereq.Long(t)
-	s := &story{Lab: rack(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	if _, err := s.AddVolume(t.Context(), "web", 64<<20); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ func TestReadOnlySystemDisk(t *testing.T) {
 		t.Helper()
 		awaitService(t, limit, "vm:vm1", "started "+healthy.ClusterName(), sick, healthy)
 		for _, h := range []*Host{sick, healthy} {
-			guest := machineOf(h)
+			guest := homeVM(h)
 			awaitService(t, limit, "vm:"+guest, "started "+h.ClusterName(), sick, healthy)
 			eventually(t, limit, guest+" counts on "+h.Name, counts(t, h, guest))
 			if at, err := h.Started(guest); err != nil || at.After(began) {

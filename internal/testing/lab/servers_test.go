@@ -25,7 +25,7 @@ import (
 // written there, and cuts the power of their node again and again.
 func TestServers(t *testing.T) {
 	prereq.Long(t)
-	s := &story{Lab: rack(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	for _, name := range []string{"db", "www", "nfs"} {
 		if _, err := s.AddVolume(t.Context(), name, 256<<20); err != nil {
@@ -174,11 +174,11 @@ func doubleMounts(t *testing.T) func() int {
 		if n, err = unix.Klogctl(readAll, text); err != nil {
 			t.Fatal(err)
 		}
-		said := string(text[:n])
-		if _, later, found := strings.Cut(said, mark); found {
-			said = later
+		output := string(text[:n])
+		if _, later, found := strings.Cut(output, mark); found {
+			output = later
 		}
-		return strings.Count(said, "Device is already active on another node")
+		return strings.Count(output, "Device is already active on another node")
 	}
 }
 
@@ -234,8 +234,8 @@ func (w *rowWriter) write(ctx context.Context, next int) (int, error) {
 	if err != nil {
 		return next, err
 	}
-	var said strings.Builder
-	cmd.Stderr = &said
+	var output strings.Builder
+	cmd.Stderr = &output
 	if err := cmd.Start(); err != nil {
 		return next, err
 	}
@@ -252,7 +252,7 @@ func (w *rowWriter) write(ctx context.Context, next int) (int, error) {
 		time.Sleep(2 * time.Millisecond)
 	}
 	in.Close()
-	return next, fmt.Errorf("%v: %s", cmd.Wait(), said.String())
+	return next, fmt.Errorf("%v: %s", cmd.Wait(), output.String())
 }
 
 // acknowledged waits for ten more rows.

@@ -42,7 +42,7 @@ const firstExample = "An address, a file system and a script"
 // TestServices runs the first example of docs/services.md on two hosts with a disk
 // that both reach.
 func TestServices(t *testing.T) {
-	s := &story{Lab: rack(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	if _, err := s.AddVolume(t.Context(), "web", 64<<20); err != nil {
 		t.Fatal(err)
@@ -184,8 +184,8 @@ func (s *story) installAgents(t *testing.T) {
 		return
 	}
 	for _, h := range s.Hosts {
-		folder := h.Path("/usr/share/cluster")
-		if out, err := exec.Command("sh", "-c", `mkdir -p "$2" && cp -a "$1"/. "$2"`, "sh", *originals, folder).CombinedOutput(); err != nil {
+		dir := h.Path("/usr/share/cluster")
+		if out, err := exec.Command("sh", "-c", `mkdir -p "$2" && cp -a "$1"/. "$2"`, "sh", *originals, dir).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}

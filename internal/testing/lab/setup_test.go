@@ -14,7 +14,7 @@ import (
 // hosts, a guest that must keep running, and a power cut.
 func TestSetup(t *testing.T) {
 	full := prereq.ByTier(false, true)
-	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 3, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
 	host1, host2, host3, began := s.host1, s.host2, s.Hosts[2], time.Now()
 	s.prepareSetup(t)
@@ -28,7 +28,7 @@ func TestSetup(t *testing.T) {
 	if full {
 		wantOutput(t, host2, setup, "No change")
 		must(t, host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
-		s.machines["vm1"] = s.Watch("vm1")
+		s.watches["vm1"] = s.Watch("vm1")
 		run(t, host1, "ccs", "--addvm", "vm1", "--activate")
 		eventually(t, vmDeadline, "vm1 counts", counts(t, s.ownerOf(t, "vm:vm1"), "vm1"))
 		awaitScript(t, host2, "clustat --check")
@@ -104,13 +104,13 @@ func (s *story) surviveChangesAndPowerCut(t *testing.T) {
 	wantOutput(t, host1, "ccs --change vm1 recovery=relocate & ccs -h host2 --change vm1 priority=7; wait; ccs_config_dump | grep '<vm '", `recovery="relocate"`, `priority="7"`)
 	run(t, host1, "clusvcadm", "-M", "vm:vm1", "-m", host3.ClusterName())
 	eventually(t, vmDeadline, "vm1 counts on host3", counts(t, host3, "vm1"))
-	seen, err := s.machines["vm1"].Seen()
+	seen, err := s.watches["vm1"].Seen()
 	must(t, err)
 	checkOneRun(t, seen)
 
 	must(t, host3.PowerOff())
 	eventually(t, vmDeadline, "vm1 runs on another host", func() string {
-		if last := s.machines["vm1"].Last(); last.Host == host3.Name {
+		if last := s.watches["vm1"].Last(); last.Host == host3.Name {
 			return "its last output came from host3"
 		}
 		return ""

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	soakGuests = 6
-	soakTime   = 30 * time.Minute
-	patience   = time.Minute     // then an administrator looks after what does not come back alone
-	calmLimit  = 6 * time.Minute // then it is a failure
+	soakGuests      = 6
+	soakTime        = 30 * time.Minute
+	recoveryTimeout = time.Minute     // then an administrator looks after what does not come back alone
+	calmLimit       = 6 * time.Minute // then it is a failure
 )
 
 // soak is a cluster of three hosts with six machines to which things happen.
@@ -59,8 +59,8 @@ func TestSoak(t *testing.T) {
 	t.Logf("%d rounds, an administrator had to help %d times", n, s.hands)
 }
 
-// say notes what happens, with the time since the beginning.
-func (s *soak) say(format string, args ...any) {
+// logf notes what happens, with the time since the beginning.
+func (s *soak) logf(format string, args ...any) {
 	s.t.Logf("%s +%.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(s.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
@@ -92,7 +92,7 @@ func (s *soak) form() {
 // text is cluster.conf: each machine has a home and goes to the next host when
 // that is away. With the version something changes that a service can feel.
 func (s *soak) text(version int) string {
-	var nodes, devices, domains, machines strings.Builder
+	var nodes, devices, domains, vms strings.Builder
 	for i, h := range s.Hosts {
 		fmt.Fprintf(&nodes, "    <clusternode name=%q nodeid=\"%d\"><fence><method name=\"1\"><device name=\"power-%s\"/></method></fence></clusternode>\n",
 			h.ClusterName(), h.number, h.Name)
@@ -106,7 +106,7 @@ func (s *soak) text(version int) string {
 	}
 	for n := 1; n <= soakGuests; n++ {
 		recovery := []string{"restart", "relocate"}[(n+version)/3%2]
-		fmt.Fprintf(&machines, "    <vm name=\"vm%d\" domain=\"home%d\" recovery=%q/>\n", n, (n-1)%3+1, recovery)
+		fmt.Fprintf(&vms, "    <vm name=\"vm%d\" domain=\"home%d\" recovery=%q/>\n", n, (n-1)%3+1, recovery)
 	}
 	return fmt.Sprintf(`<?xml version="1.0"?>
 <cluster name="soak" config_version="%d">
@@ -121,7 +121,7 @@ func (s *soak) text(version int) string {
 %s    </failoverdomains>
 %s  </rm>
 </cluster>
-`, version, nodes.String(), devices.String(), domains.String(), machines.String())
+`, version, nodes.String(), devices.String(), domains.String(), vms.String())
 }
 
 // calm waits until all hosts are members, agree, and run what they say they
@@ -139,14 +139,14 @@ func (s *soak) calm() {
 			return
 		case why == "" && time.Since(well) < time.Second:
 		case why == "":
-			s.say("calm after %s", time.Since(began).Round(100*time.Millisecond))
+			s.logf("calm after %s", time.Since(began).Round(100*time.Millisecond))
 			s.checkNeverTwice()
 			return
 		case time.Since(began) > calmLimit:
 			s.checkNeverTwice()
 			s.t.Errorf("%s not calm within %s: %s", time.Now().UTC().Format("15:04:05.000"), calmLimit, why)
 			return
-		case time.Since(began) > patience && time.Since(helped) > patience/3:
+		case time.Since(began) > recoveryTimeout && time.Since(helped) > recoveryTimeout/3:
 			helped = time.Now()
 			s.assist(why)
 		}
@@ -167,7 +167,7 @@ func (s *soak) restless(since time.Time) string {
 			return h.Name + ": " + err.Error()
 		}
 		texts[text] = true
-		st := s.look(h)
+		st := s.tryStatus(h)
 		if st == nil {
 			return h.Name + ": clustat has no answer"
 		}
@@ -218,8 +218,8 @@ func cut(s, sep string) string {
 	return before
 }
 
-// look is clustat without a demand that it answers.
-func (s *soak) look(h *Host) *status {
+// tryStatus is clustat without a demand that it answers.
+func (s *soak) tryStatus(h *Host) *status {
 	out := s.ask(h, 20*time.Second, "clustat", "-x")
 	_, document, found := strings.Cut(out.Stdout, "<?xml")
 	var st status
@@ -243,21 +243,21 @@ func (s *soak) ask(h *Host, limit time.Duration, argv ...string) Output {
 // assist is what an administrator does who finds the cluster so.
 func (s *soak) assist(why string) {
 	s.hands++
-	s.say("by hand: %s", why)
+	s.logf("by hand: %s", why)
 	for _, h := range s.Hosts {
 		if !h.On() {
-			s.say("by hand: power for %s: %v", h.Name, h.PowerOn(s.t.Context()))
+			s.logf("by hand: power for %s: %v", h.Name, h.PowerOn(s.t.Context()))
 			return
 		}
 	}
 	for _, h := range s.Hosts {
 		for _, daemon := range []string{"libvirtd", "cmand"} {
 			if len(h.Processes(Named(daemon))) == 0 {
-				s.say("by hand: %s on %s: %v", daemon, h.Name, h.Ensure(s.t.Context(), daemon))
+				s.logf("by hand: %s on %s: %v", daemon, h.Name, h.Ensure(s.t.Context(), daemon))
 			}
 		}
 	}
-	st := s.look(s.Hosts[0])
+	st := s.tryStatus(s.Hosts[0])
 	if st == nil {
 		return
 	}
@@ -265,7 +265,7 @@ func (s *soak) assist(why string) {
 		guest := fmt.Sprintf("vm%d", n)
 		name := "vm:" + guest
 		state := st.service(name)
-		if owner, ok := strings.CutPrefix(state, "started "); ok && time.Since(s.watches[guest].Last().At) > 3*patience {
+		if owner, ok := strings.CutPrefix(state, "started "); ok && time.Since(s.watches[guest].Last().At) > 3*recoveryTimeout {
 			// Under load QEMU's emulation is not free of faults: the guest's
 			// kernel hangs. A guest that is paused is another matter.
 			h := s.Host(cut(owner, "-"))
@@ -273,11 +273,11 @@ func (s *soak) assist(why string) {
 			if !strings.HasPrefix(reason, "running") {
 				s.t.Errorf("%s is %s, and stays so", guest, reason)
 			}
-			s.say("by hand: %s hangs, %s: %q", guest, reason, s.ask(h, 5*time.Minute, "clusvcadm", "-R", name).Stdout)
+			s.logf("by hand: %s hangs, %s: %q", guest, reason, s.ask(h, 5*time.Minute, "clusvcadm", "-R", name).Stdout)
 		}
 		if state == "failed" || state == "stopped" || state == "disabled" {
-			s.say("by hand: %s is %s: %q", name, state, s.ask(s.Hosts[0], 2*time.Minute, "clusvcadm", "-d", name).Stdout)
-			s.say("by hand: %q", s.ask(s.Hosts[0], 2*time.Minute, "clusvcadm", "-e", name).Stdout)
+			s.logf("by hand: %s is %s: %q", name, state, s.ask(s.Hosts[0], 2*time.Minute, "clusvcadm", "-d", name).Stdout)
+			s.logf("by hand: %q", s.ask(s.Hosts[0], 2*time.Minute, "clusvcadm", "-e", name).Stdout)
 		}
 	}
 }

@@ -13,14 +13,14 @@ import (
 func (s *soak) round(n int) {
 	what, do := s.harm(true)
 	if s.rng.IntN(2) == 0 {
-		s.say("#%d %s", n, what)
+		s.logf("#%d %s", n, what)
 		do()
 		return
 	}
 	what, do = s.harm(false)
 	what2, do2 := s.harm(false)
 	offset := s.upTo(4 * time.Second)
-	s.say("#%d %s; %.1f s later %s", n, what, offset.Seconds(), what2)
+	s.logf("#%d %s; %.1f s later %s", n, what, offset.Seconds(), what2)
 	var wg sync.WaitGroup
 	wg.Go(do)
 	wg.Go(func() { time.Sleep(offset); do2() })
@@ -124,7 +124,7 @@ func (s *soak) harm(alone bool) (string, func()) {
 				}
 				time.Sleep(pause)
 				if h.On() {
-					s.note(h.Hear(ctx))
+					s.note(h.Undeafen(ctx))
 				}
 			}
 		},
@@ -197,14 +197,14 @@ func (s *soak) surroundings(h *Host) (string, func()) {
 // note says what could not be done: the host has just lost its power, perhaps.
 func (s *soak) note(err error) {
 	if err != nil {
-		s.say("  %v", err)
+		s.logf("  %v", err)
 	}
 }
 
 // request is an administrator's. It may fail; what counts is what follows.
 func (s *soak) request(h *Host, argv ...string) int {
 	out := s.ask(h, 2*time.Minute, argv...)
-	s.say("  %s# %s: exit status %d: %s", h.Name, out.Command, out.Exit, strings.TrimSpace(strings.ReplaceAll(out.Stdout+out.Stderr, "\n", " ")))
+	s.logf("  %s# %s: exit status %d: %s", h.Name, out.Command, out.Exit, strings.TrimSpace(strings.ReplaceAll(out.Stdout+out.Stderr, "\n", " ")))
 	return out.Exit
 }
 

@@ -15,12 +15,12 @@ func (s *soak) switchFaults(h, o *Host, alone bool) []func() (string, func()) {
 	faults := []func() (string, func()){
 		func() (string, func()) {
 			return fmt.Sprintf("%s loses its power, its power switch hears %s alone", h.Name, o.Name), func() {
-				s.note(h.HearOnly(ctx, o))
+				s.note(h.AnswerOnly(ctx, o))
 				s.note(h.PowerOff())
 				for end := time.Now().Add(40 * time.Second); !h.On() && time.Now().Before(end); {
 					time.Sleep(100 * time.Millisecond)
 				}
-				s.note(h.HearOnly(ctx, nil))
+				s.note(h.AnswerOnly(ctx, nil))
 			}
 		},
 		func() (string, func()) {

@@ -33,11 +33,11 @@ type story struct {
 	*Lab
 	host1, host2 *Host
 	version      int
-	machines     map[string]*Watch // by guest, from its first start to the end
+	watches      map[string]*Watch // by guest, from its first start to the end
 }
 
 func TestStory(t *testing.T) {
-	s := &story{Lab: start(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: start(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	type step struct {
 		fact string
@@ -50,7 +50,7 @@ func TestStory(t *testing.T) {
 		{"3 machines start where they are asked to", (*story).enable},
 		{"cmand doctor finds what is wrong, and nothing where nothing is", (*story).doctor},
 		{"4 a machine migrates without a reboot", (*story).migrate},
-		{"5 a machine that dies is started again in its place", (*story).recoverMachine},
+		{"5 a machine that dies is started again in its place", (*story).recoverVM},
 		{"6 a host that dies is fenced before its machines start elsewhere", (*story).recoverHost},
 		{"7 a cut cluster link leaves one survivor and no machine twice", (*story).split},
 		{"8 the daemon's death leaves the machines running", (*story).restartDaemon},
@@ -71,7 +71,7 @@ func TestStory(t *testing.T) {
 			t.FailNow() // the next would begin from nowhere
 		}
 	}
-	for guest := range s.machines {
+	for guest := range s.watches {
 		s.checkNeverTwice(t, guest)
 	}
 }
@@ -136,7 +136,7 @@ func (s *story) update(t *testing.T) {
 		}
 	}
 	unchanged("the update")
-	for _, c := range []struct{ fact, file, text, says string }{
+	for _, c := range []struct{ fact, file, text, message string }{
 		{"the same version", "same.conf", want, "greater version number"},
 		{"a lower version", "lower.conf", Article{Version: 1, Services: true}.Text(s.Hosts), "greater version number"},
 		{"a broken file", "broken.conf", strings.Replace(Article{Version: 9}.Text(s.Hosts), `two_node="1">`, `two_node="1"`, 1), "broken.conf:"},
@@ -145,8 +145,8 @@ func (s *story) update(t *testing.T) {
 			t.Fatal(err)
 		}
 		out := try(t, s.host1, "ccs_tool", "update", "/root/"+c.file)
-		if out.Exit == 0 || !strings.Contains(out.Stderr, c.says) {
-			t.Errorf("%s: exit status %d, stderr %q; want a refusal with %q", c.fact, out.Exit, out.Stderr, c.says)
+		if out.Exit == 0 || !strings.Contains(out.Stderr, c.message) {
+			t.Errorf("%s: exit status %d, stderr %q; want a refusal with %q", c.fact, out.Exit, out.Stderr, c.message)
 		}
 		unchanged(c.fact)
 	}
@@ -161,7 +161,7 @@ func (s *story) enable(t *testing.T) {
 		if err := s.host1.Define(t.Context(), Guest{Name: guest, Unit: i + 1}); err != nil {
 			t.Fatal(err)
 		}
-		s.machines[guest] = s.Watch(guest)
+		s.watches[guest] = s.Watch(guest)
 		h := s.Hosts[i]
 		text := run(t, s.host1, "clusvcadm", "-e", "vm:"+guest, "-m", h.FQDN())
 		if want := "Closest match: '" + h.ClusterName() + "'\n"; !strings.Contains(text, want) {
@@ -195,8 +195,8 @@ func (s *story) migrate(t *testing.T) {
 	go func() { sampled <- s.newListener(before, stop) }()
 	run(t, s.host1, "clusvcadm", "-M", "vm:vm1", "-m", s.host2.FQDN())
 	close(stop)
-	if said := <-sampled; said != "" {
-		t.Error(said)
+	if output := <-sampled; output != "" {
+		t.Error(output)
 	}
 	awaitService(t, 30*time.Second, "vm:vm1", "started "+s.host2.ClusterName(), s.Hosts...)
 	eventually(t, time.Minute, "vm1 counts on host2", counts(t, s.host2, "vm1"))

@@ -21,8 +21,8 @@ type Switch struct {
 
 // supply is one of a host's power supplies, or what its switch claims of it.
 type supply struct {
-	on   bool
-	told bool // what a switch that lies was told last
+	on        bool
+	commanded bool // what a switch that lies was told last
 }
 
 // SetSwitch changes how the host's power switches work from now on.
@@ -31,7 +31,7 @@ func (h *Host) SetSwitch(s Switch) {
 	defer h.mu.Unlock()
 	h.wiring = s
 	for i := range h.supplies {
-		h.supplies[i].told = h.init != nil && h.supplies[i].on
+		h.supplies[i].commanded = h.init != nil && h.supplies[i].on
 	}
 }
 
@@ -47,7 +47,7 @@ func (h *Host) switched(number int, asked string) string {
 	var s supply
 	if known {
 		if wiring.Lies && strings.HasPrefix(asked, "set") {
-			h.supplies[number-1].told = asked == "set power 1"
+			h.supplies[number-1].commanded = asked == "set power 1"
 		}
 		s = h.supplies[number-1]
 	}
@@ -57,7 +57,7 @@ func (h *Host) switched(number int, asked string) string {
 		return "out of order"
 	case !known:
 		return "unknown"
-	case wiring.Lies && s.told:
+	case wiring.Lies && s.commanded:
 		return "power:1"
 	case wiring.Lies:
 		return "power:0"
@@ -142,9 +142,9 @@ func (h *Host) supplyAfter(delay time.Duration, number int) {
 	})
 }
 
-// HearOnly has the host's power switches answer only one host from now on,
+// AnswerOnly has the host's power switches answer only one host from now on,
 // through its boots; nil: all hosts again.
-func (h *Host) HearOnly(ctx context.Context, only *Host) error {
+func (h *Host) AnswerOnly(ctx context.Context, only *Host) error {
 	table := "table inet switch-" + h.Name
 	rules := table + "\ndelete " + table + "\n"
 	if only != nil {

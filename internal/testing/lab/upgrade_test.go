@@ -20,7 +20,7 @@ import (
 // In between machines and services move from the old release to the new one and back.
 func TestUpgrade(t *testing.T) {
 	older, newer := previousCmand(t), "../../../bin/cmand"
-	s := &story{Lab: rack(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	for _, h := range s.Hosts {
 		s.install(t, h, older)
@@ -56,7 +56,7 @@ func TestUpgrade(t *testing.T) {
 	for i, h := range s.Hosts {
 		guest := fmt.Sprintf("vm%d", i+1)
 		eventually(t, 60*time.Second, guest+" counts on "+h.Name, counts(t, h, guest))
-		s.machines[guest] = s.Watch(guest)
+		s.watches[guest] = s.Watch(guest)
 	}
 	wrong := s.watchClustat(t)
 
@@ -86,10 +86,10 @@ func TestUpgrade(t *testing.T) {
 	awaitScript(t, s.host1, "cmand record list vm:vm2 | grep -E '^current.*:(shared|local) '")
 	s.upgrade(t, s.host1, older)
 
-	if said := wrong(); said != "" {
-		t.Error(said)
+	if output := wrong(); output != "" {
+		t.Error(output)
 	}
-	for guest, w := range s.machines {
+	for guest, w := range s.watches {
 		eventually(t, time.Minute, guest+" counts", counts(t, s.Host("host"+guest[2:]), guest))
 		seen, err := w.Stop()
 		if err != nil {
@@ -153,21 +153,21 @@ func (s *story) failure(t *testing.T) string {
 	if out := try(t, s.host1, "clusvcadm", "-e", "service:broken"); out.Exit == 0 {
 		t.Errorf("clusvcadm -e service:broken: %s", out.Stdout)
 	}
-	var said [2]string
+	var output [2]string
 	for i, h := range s.Hosts {
 		eventually(t, time.Minute, "service:broken has stopped", func() string {
 			text := try(t, h, "clustat", "--json", "-s", "broken").Stdout // it exits with the state
-			_, said[i], _ = strings.Cut(text, `"failure": `)
+			_, output[i], _ = strings.Cut(text, `"failure": `)
 			if !strings.Contains(text, `"state": "stopped"`) {
 				return text
 			}
 			return ""
 		})
 	}
-	if said[0], said[1] = cutAfter(said[0], "}"), cutAfter(said[1], "}"); said[0] != said[1] {
-		t.Errorf("the hosts differ: %s and %s", said[0], said[1])
+	if output[0], output[1] = cutAfter(output[0], "}"), cutAfter(output[1], "}"); output[0] != output[1] {
+		t.Errorf("the hosts differ: %s and %s", output[0], output[1])
 	}
-	return said[0]
+	return output[0]
 }
 
 func cutAfter(text, end string) string {

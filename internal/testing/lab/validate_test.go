@@ -14,7 +14,7 @@ import (
 // command refuses them with the same finding, and the service keeps running.
 func TestHarmfulUpdates(t *testing.T) {
 	prereq.Long(t)
-	s := &story{Lab: rack(t, 2, programs(t)...), machines: map[string]*Watch{}}
+	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	if err := s.PowerOn(t.Context()); err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ func NewDebian(ctx context.Context, release string, hosts int, containers bool) 
 				return fmt.Errorf("%s: no disk: %v: %s", h.Name, err, out)
 			}
 		}
-		if err := os.WriteFile(sshConfigFile, fmt.Appendf(nil, machineSSH, links[Public].prefix, ImageDir(release)), 0o600); err != nil {
+		if err := os.WriteFile(sshConfigFile, fmt.Appendf(nil, virtualHostSSH, links[Public].prefix, ImageDir(release)), 0o600); err != nil {
 			return err
 		}
 		if err := cable(ctx, l.Hosts); err != nil {
@@ -55,9 +55,9 @@ func NewDebian(ctx context.Context, release string, hosts int, containers bool) 
 
 const sshConfigFile = rackDir + "/ssh_config"
 
-// machineSSH is how an administrator's ssh reaches the hosts. One connection
+// virtualHostSSH is how an administrator's ssh reaches the hosts. One connection
 // serves all commands: a login takes an emulated host seconds.
-const machineSSH = `Host host1
+const virtualHostSSH = `Host host1
 	HostName %[1]s11
 Host host2
 	HostName %[1]s12
@@ -86,11 +86,11 @@ func KVM() bool {
 	return unix.Access("/dev/kvm", unix.R_OK|unix.W_OK) == nil && regexp.MustCompile(`\b(vmx|svm)\b`).Match(cpu)
 }
 
-// machineNICs is the number of NICs of a virtual host: two on each network, for bonds.
-const machineNICs = 2 * len(links)
+// virtualHostNICs is the number of NICs of a virtual host: two on each network, for bonds.
+const virtualHostNICs = 2 * len(links)
 
-// startMachine lays the cables and starts QEMU, in the place of process 1.
-func (h *Host) startMachine(ctx context.Context) error {
+// startVirtualHost lays the cables and starts QEMU, in the place of process 1.
+func (h *Host) startVirtualHost(ctx context.Context) error {
 	h.unplug()
 	args := []string{
 		"-name", h.Name, "-machine", "pc", "-m", "2048", "-display", "none", "-device", "virtio-rng-pci",
@@ -106,7 +106,7 @@ func (h *Host) startMachine(ctx context.Context) error {
 		args = append(args, "-accel", "tcg,tb-size=512", "-cpu", "Nehalem", "-rtc", h.lab.clock.rtc())
 	}
 	var cables strings.Builder
-	for i := range machineNICs {
+	for i := range virtualHostNICs {
 		port := h.nicPort(i)
 		fmt.Fprintf(&cables, "tuntap add %s mode tap\nlink set %s master %s up\n", port, port, links[i%len(links)].bridge)
 		args = append(args, "-netdev", fmt.Sprintf("tap,id=eth%d,ifname=%s,script=no,downscript=no", i, port),

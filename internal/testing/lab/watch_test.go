@@ -41,8 +41,8 @@ func secondRun(seen []Seen) int {
 
 func TestSecondRun(t *testing.T) {
 	for _, c := range []struct {
-		fact, said string // each word: host, boot, number
-		want       int
+		fact, output string // each word: host, boot, number
+		want         int
 	}{
 		{"one that counts", "1a1 1a2 1a3", -1},
 		{"one that migrates", "1a1 1a2 2a3 2a4 1a5", -1},
@@ -56,11 +56,11 @@ func TestSecondRun(t *testing.T) {
 		{"an older state", "1a7 2a5 2a6", 1},
 	} {
 		var seen []Seen
-		for _, w := range strings.Fields(c.said) {
+		for _, w := range strings.Fields(c.output) {
 			seen = append(seen, Seen{Host: w[:1], Tick: Tick{Boot: w[1:2], Seq: int(w[2] - '0')}})
 		}
 		if got := secondRun(seen); got != c.want {
-			t.Errorf("%s (%s): %d, want %d", c.fact, c.said, got, c.want)
+			t.Errorf("%s (%s): %d, want %d", c.fact, c.output, got, c.want)
 		}
 	}
 }

@@ -70,8 +70,8 @@ func text(e ast.Expr) string {
 	return ""
 }
 
-// said returns all that the programs can say.
-func said(t *testing.T) []string {
+// programMessages returns all that the programs can say.
+func programMessages(t *testing.T) []string {
 	t.Helper()
 	var all []string
 	files := token.NewFileSet()
@@ -108,7 +108,7 @@ func said(t *testing.T) []string {
 // Each message that a page explains is still in the code: what stands as code in
 // the first column of a table whose heading there is Message.
 func TestExplainedMessagesExist(t *testing.T) {
-	all, found := said(t), 0
+	all, found := programMessages(t), 0
 	for _, page := range pages(t) {
 		b, err := os.ReadFile(page)
 		if err != nil {

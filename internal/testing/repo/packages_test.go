@@ -45,7 +45,7 @@ exec chroot . sh -c 'echo ready; exec sleep infinity'
 
 // inOwnRoot returns a function that runs a script there, and gives its output and
 // what systemctl was asked.
-func inOwnRoot(t *testing.T, pkg string) func(script string) (said, asked string) {
+func inOwnRoot(t *testing.T, pkg string) func(script string) (output, asked string) {
 	t.Helper()
 	host := exec.Command("sh", "-c", own, "sh", t.TempDir(), pkg)
 	host.Stderr = os.Stderr
@@ -65,16 +65,16 @@ func inOwnRoot(t *testing.T, pkg string) func(script string) (said, asked string
 		t.Helper()
 		cmd := exec.Command("nsenter", "-t", strconv.Itoa(host.Process.Pid), "-m", "-p", "-r", "-w", "bash", "-c", ": >/asked\n"+script)
 		cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "DEBIAN_FRONTEND=noninteractive"}
-		said, err := cmd.CombinedOutput()
+		output, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Fatalf("%s\n%s%v", script, said, err)
+			t.Fatalf("%s\n%s%v", script, output, err)
 		}
 		cmd = exec.Command("nsenter", "-t", strconv.Itoa(host.Process.Pid), "-m", "-r", "cat", "/asked")
 		asked, err := cmd.Output()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return string(said), string(asked)
+		return string(output), string(asked)
 	}
 }
 
@@ -141,17 +141,17 @@ END`, `^403\n303\n$`, ``, ``},
 }
 
 type packageStep struct {
-	name, script string
-	said, asked  string // regular expressions
-	never        string // what systemctl must not have been asked
+	name, script  string
+	output, asked string // regular expressions
+	never         string // what systemctl must not have been asked
 }
 
-func runSteps(t *testing.T, run func(script string) (said, asked string), steps []packageStep) {
+func runSteps(t *testing.T, run func(script string) (output, asked string), steps []packageStep) {
 	t.Helper()
 	for _, step := range steps {
-		said, asked := run(step.script)
-		if !regexp.MustCompile(step.said).MatchString(said) {
-			t.Errorf("%s: said\n%s\nwant %s", step.name, said, step.said)
+		output, asked := run(step.script)
+		if !regexp.MustCompile(step.output).MatchString(output) {
+			t.Errorf("%s: said\n%s\nwant %s", step.name, output, step.output)
 		}
 		if !regexp.MustCompile(step.asked).MatchString(asked) || step.never != "" && regexp.MustCompile(step.never).MatchString(asked) {
 			t.Errorf("%s: systemctl was asked\n%s\nwant %s, never %s", step.name, asked, step.asked, step.never)
@@ -197,8 +197,8 @@ func TestOldServiceNames(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		line, said string
-		status     int
+		line, output string
+		status       int
 	}{
 		{"cman status", "cman is not running\n", 3},
 		{"rgmanager status", "rgmanager is stopped\n", 3},
@@ -225,8 +225,8 @@ func TestOldServiceNames(t *testing.T) {
 		cmd := exec.Command(filepath.Join(dir, name), strings.Fields(action)...)
 		cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
 		out, _ := cmd.CombinedOutput()
-		if got := cmd.ProcessState.ExitCode(); string(out) != c.said || got != c.status {
-			t.Errorf("%s: %q, exit status %d; want %q, %d", c.line, out, got, c.said, c.status)
+		if got := cmd.ProcessState.ExitCode(); string(out) != c.output || got != c.status {
+			t.Errorf("%s: %q, exit status %d; want %q, %d", c.line, out, got, c.output, c.status)
 		}
 	}
 }

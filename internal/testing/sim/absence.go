@@ -90,7 +90,7 @@ func (h *host) standInFeeds() bool {
 		h.standIn = nil
 	}
 	if h.standIn != nil && h.ring != nil && !h.ring.torn {
-		h.standIn.Heard(now, h.ring.quorate)
+		h.standIn.Received(now, h.ring.quorate)
 	}
 	return h.standIn != nil && h.standIn.Feeds(now)
 }

@@ -88,7 +88,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	case job == "recover":
 		ok = false // its status check cannot have failed
 	case job == "leave":
-		ok = s.left || p.core.Manager().Nodes[h.ID].Condemned != nil
+		ok = s.left || p.core.Manager().Nodes[h.ID].PendingEviction != nil
 	case job == "stop", job == "disable":
 		ok = wanted("stop", "disable", "update") || c.Depend != ""
 	case job == "relocate", job == "migrate":

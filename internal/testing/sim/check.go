@@ -90,7 +90,7 @@ func (s *Sim) configured(p *process, c *conf.Config) {
 // lifecycles looks whether each node stands where a manager may have it.
 func (s *Sim) lifecycles(m *rgmanager.Manager) {
 	for _, h := range s.hosts {
-		if _, err := m.Lifecycle(h.ID); err != nil {
+		if _, err := m.CheckInvariants(h.ID); err != nil {
 			s.fail("lifecycle", "%v", err)
 		}
 	}
@@ -152,7 +152,7 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 	d.SetSeed(seedOfDigest)
 	for i := range m.Conf().Services {
 		name := m.Conf().Services[i].FullName()
-		r, _ := m.Record(name)
+		r, _ := m.Ownership(name)
 		if p.quorate {
 			s.saw(name, r, s.now)
 		}

@@ -20,7 +20,7 @@ type quorumDevice struct {
 	mode    string // lost, late, both; anything else works
 	delay   int64  // late: the age of a ring at which it gets the vote
 	holder  *ring
-	stamp   cluster.Stamp
+	stamp   cluster.EpochStamp
 	knowers cluster.NodeIDs // nodes that have read that epoch
 	strayAt int64           // when a node without quorum last read an epoch that it had not stored
 }
@@ -102,7 +102,7 @@ func (s *Sim) pollDevice() {
 func (s *Sim) recount() {
 	for _, h := range s.hosts {
 		if h.corosync {
-			_ = h.StoreEpoch(context.Background(), h.disk.record.Stamp()) // as every heartbeat does
+			_ = h.StoreEpoch(context.Background(), h.disk.record.EpochStamp()) // as every heartbeat does
 		}
 		s.reportDevice(h)
 		h.recount()
@@ -118,9 +118,9 @@ func (r *ring) hasDeviceQuorum(ids cluster.NodeIDs, expected int) bool {
 var errDeviceLost = errors.New("the quorum disk is not responding")
 
 // Epoch implements daemon.EpochStore.
-func (h *host) Epoch(context.Context) (cluster.Stamp, error) {
+func (h *host) Epoch(context.Context) (cluster.EpochStamp, error) {
 	if h.s.quorumDevice.mode == "lost" {
-		return cluster.Stamp{}, errDeviceLost
+		return cluster.EpochStamp{}, errDeviceLost
 	}
 	d := &h.s.quorumDevice
 	forming := h.proc != nil && h.proc.core.Manager() != nil && !h.proc.core.Manager().Quorate
@@ -131,7 +131,7 @@ func (h *host) Epoch(context.Context) (cluster.Stamp, error) {
 }
 
 // StoreEpoch implements daemon.EpochStore.
-func (h *host) StoreEpoch(_ context.Context, stamp cluster.Stamp) error {
+func (h *host) StoreEpoch(_ context.Context, stamp cluster.EpochStamp) error {
 	d := &h.s.quorumDevice
 	if d.mode == "lost" {
 		return errDeviceLost

@@ -54,14 +54,14 @@ var exemptions = []exemption{
 		name: "manual-start", from: []check{i1Start, i3StopBegun, i13Start, ruleCause},
 		reason:  "An administrator started this copy with virsh, which the cluster cannot prevent.",
 		ends:    "when that copy ends",
-		applies: func(_ *Sim, c subject) bool { return c.run.ByHand },
+		applies: func(_ *Sim, c subject) bool { return c.run.Manual },
 	}, {
 		name: "unseen-manual-copy", from: []check{i1Start},
 		reason: "An administrator started the other copy, and the cluster has not probed that node since.",
 		ends:   "when the result of a later probe is ordered; after a split, when the service is whole again",
 		applies: func(s *Sim, c subject) bool {
 			r := c.other.Runs[c.service]
-			return r != nil && r.ByHand && (s.askedFor(r).heard < r.Since || s.wasSplit(c.service))
+			return r != nil && r.Manual && (s.askedFor(r).heard < r.Since || s.wasSplit(c.service))
 		},
 	}, {
 		name: "false-registration", from: []check{ruleRegistered, ruleNotCutOff},
@@ -320,7 +320,7 @@ var exemptions = []exemption{
 		ends:   atNextSetting,
 		applies: func(s *Sim, c subject) bool {
 			for _, member := range c.view.Members {
-				if s.host(member.Node).disk.intent.Host == member.Host {
+				if s.host(member.Node).disk.intent.BootID == member.BootID {
 					return false
 				}
 			}

@@ -185,9 +185,9 @@ func (o order) happen(s *Sim, h *host) {
 func (o order) change(s *Sim, h *host) {
 	switch o.verb {
 	case "fails":
-		s.world.Tell(o.words[0], o.svc, h.ID, simhost.Outcome(o.words[len(o.words)-1]))
+		s.world.Inject(o.words[0], o.svc, h.ID, simhost.Outcome(o.words[len(o.words)-1]))
 	case "works":
-		s.world.Tell(o.words[0], o.svc, h.ID, simhost.Works)
+		s.world.Inject(o.words[0], o.svc, h.ID, simhost.Works)
 	case "break", "repair":
 		h.setNeed(o.words[0], o.verb == "break", o.words[1:])
 	case "agent":
@@ -206,7 +206,7 @@ func (o order) change(s *Sim, h *host) {
 			how = simhost.Cleanly
 		}
 		for _, what := range []string{"epoch", "stage", "store"} {
-			s.world.Tell(what, "", h.ID, how)
+			s.world.Inject(what, "", h.ID, how)
 		}
 	case "clock":
 		h.skew = time.Duration(o.number) * time.Second
@@ -288,9 +288,9 @@ func (s *Sim) tamper(h *host, verb, name string) {
 	}
 	if verb == "moved" || h.Defined[name] {
 		s.disturbService(tampering, name)
-		h.Begin(name, simhost.Run{ByHand: true})
+		h.Begin(name, simhost.Run{Manual: true})
 		if p := h.proc; p != nil && h.rng.IntN(4) > 0 {
-			p.changed(h.Machine(name))
+			p.changed(h.VMState(name))
 		}
 	}
 }

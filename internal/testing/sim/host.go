@@ -71,7 +71,7 @@ type host struct {
 // disk is what outlives a power cut.
 type disk struct {
 	conf, staged string
-	record       daemon.Record
+	record       daemon.StoredClaim
 	intent       local.SavedIntent
 	vmRecords    map[string]map[string][]byte
 }
@@ -190,7 +190,7 @@ func (h *host) kill() {
 // wipe takes from a host that is off what it remembers; cluster.conf comes
 // from an old backup.
 func (h *host) wipe(conf string) {
-	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.Record{}
+	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.StoredClaim{}
 	h.disk.intent = local.SavedIntent{}
 	clear(h.disk.vmRecords)
 }

@@ -57,7 +57,7 @@ func (s *Sim) checkStopsBegun(h *host) {
 // to having ended what it ran.
 func (s *Sim) cutOff(h *host) {
 	p := h.proc
-	if !h.cut || p == nil || !p.core.InStep() || !p.hasQuorum() || !p.core.Manager().CutOff(h.ID) {
+	if !h.cut || p == nil || !p.core.InStep() || !p.hasQuorum() || !p.core.Manager().FabricFenced(h.ID) {
 		h.cutKnown = s.now
 		return
 	}

@@ -69,7 +69,7 @@ func (s *Sim) checkMaintenance(h *host, a rgmanager.Action) {
 	case rgmanager.Start, rgmanager.Fence:
 		forbidden = true
 	case rgmanager.Stop:
-		forbidden = a.Hard && h.Runs[a.Service] != nil && !h.Runs[a.Service].ByHand && !h.cut
+		forbidden = a.Hard && h.Runs[a.Service] != nil && !h.Runs[a.Service].Manual && !h.cut
 	}
 	if s.maintenance.confirmed && s.violated(ruleMaintenance, subject{}, forbidden) {
 		s.fail("maintenance", "node %d begins %q in maintenance mode", h.ID, a)

@@ -120,7 +120,7 @@ func (h *host) pause(name string, fault cluster.Fault) {
 	}
 	h.s.trace(h.ID, "machine %s is paused: %s", vmOf(name), fault)
 	r.Health = cluster.Health{OK: true, Fault: fault, Detail: "paused, " + string(fault)}
-	if vm := h.Machine(name); h.proc != nil && h.rng.IntN(4) > 0 {
+	if vm := h.VMState(name); h.proc != nil && h.rng.IntN(4) > 0 {
 		vm.State = "paused"
 		h.proc.changed(vm)
 	}
@@ -169,8 +169,8 @@ func (p *process) Gate(ctx context.Context, service string) *cluster.Problem {
 	return &cluster.Problem{Severity: cluster.Hung, Text: "the storage does not respond"}
 }
 
-// Look implements daemon.Health.
-func (p *process) Look(ctx context.Context, _ string, nodes cluster.NodeIDs, _ string) map[cluster.NodeID]cluster.NodeHealth {
+// CheckNow implements daemon.Health.
+func (p *process) CheckNow(ctx context.Context, _ string, nodes cluster.NodeIDs, _ string) map[cluster.NodeID]cluster.NodeHealth {
 	reports := map[cluster.NodeID]cluster.NodeHealth{}
 	for _, id := range nodes {
 		if h := p.h.s.host(id); h != nil && h.proc != nil {

@@ -14,11 +14,11 @@ import (
 )
 
 // Locate notes the VMs that the cluster has only ever seen on a local file. They have no shared disk to lose.
-func (b blockable) Locate(ctx context.Context, svc conf.Service, image string) (vmrecord.Place, error) {
+func (b blockable) Locate(ctx context.Context, svc conf.Service, image string) (vmrecord.ImageStorage, error) {
 	found, err := b.Hypervisor.Locate(ctx, svc, image)
 	if p := b.s.host(b.ID).proc; p != nil && found.Kind == vmrecord.LocalStorage {
 		newest, _ := p.records.Newest(svc.FullName()) // an unreadable record has no places
-		b.s.seenLocal[svc.FullName()] = b.s.seenLocal[svc.FullName()] || !newest.Places.Guarded(image)
+		b.s.seenLocal[svc.FullName()] = b.s.seenLocal[svc.FullName()] || !newest.Storage.Guarded(image)
 	}
 	return found, err
 }

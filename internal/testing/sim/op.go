@@ -83,7 +83,7 @@ func (p *process) begin(t *local.Task) {
 		d = between(h.rng, 1, 50)
 	case rgmanager.RebootTask:
 		d = p.rebootTaskBegun(a)
-	case local.Listen:
+	case local.CheckReachable:
 		d = timing.KnetTick.Milliseconds()
 	case rgmanager.Unfence, rgmanager.PowerOn:
 		d = between(h.rng, 100, 3000)
@@ -178,7 +178,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 			h.disarmed, h.switchedAt = a.Watchdog == rgmanager.Disarmed, h.s.now
 		}
 		if a.Latest() != 0 && h.How("epoch", "") != simhost.Works || a.Config != "" && h.How("store", "") != simhost.Works {
-			return rgmanager.Done{Error: simhost.ErrTold.Error()}
+			return rgmanager.Done{Error: simhost.ErrInjected.Error()}
 		}
 		if a.Config != "" {
 			h.s.trace(h.ID, "stores version %d", a.Version)
@@ -191,7 +191,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 		return rgmanager.Done{}
 	case rgmanager.Migrate:
 		if to := h.s.host(a.To); to != nil && to.Boots != o.boots { // which had its end of the connection
-			return rgmanager.Done{Error: simhost.ErrTold.Error(), Running: h.Runs[a.Service] != nil}
+			return rgmanager.Done{Error: simhost.ErrInjected.Error(), Running: h.Runs[a.Service] != nil}
 		}
 		if h.rng.IntN(3) > 0 {
 			h.s.incoming(a, -1)

@@ -9,7 +9,7 @@ import (
 // vmStarted checks I1 and I2 before a service begins to run on a host. It uses what really runs,
 // not what a node believes.
 func (s *Sim) vmStarted(h *host, name string, r *simhost.Run) {
-	if !r.ByHand {
+	if !r.Manual {
 		s.checkStorageAccess(h, name)
 	}
 	for _, o := range s.hosts {

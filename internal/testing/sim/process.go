@@ -69,11 +69,11 @@ func (h *host) spawn() {
 	s.boots++
 	unclean, left := h.disk.record.Unclean(h.bootID()), h.disk.record.Clean
 	h.standIn = nil
-	h.disk.record.Host, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
+	h.disk.record.BootID, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
 	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, condemned: map[cluster.NodeID]int64{}}
 	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
-	self := local.Self{Node: h.ID, Boot: p.boot(), Host: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, InForce: h.disk.record.InForce(s.codec.Conf(h.disk.conf)), Versions: h.release}
+	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent = h.disk.intent
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
 	self.Disarmed = h.disarmed

@@ -74,7 +74,7 @@ func newReboots() reboots {
 // noteOrderedReboots notes new orders to switch a host off. A power-on is due from the order on,
 // because the other members cannot know whether the fencing node failed before its agent ran.
 func (s *Sim) noteOrderedReboots(m *rgmanager.Manager) {
-	for _, r := range m.Reboots {
+	for _, r := range m.PendingPowerOns {
 		if !s.reboots.orders[r.Off] {
 			s.reboots.orders[r.Off], s.reboots.orderedAt[r.Victim] = true, s.now
 		}

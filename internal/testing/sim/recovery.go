@@ -101,7 +101,7 @@ func (s *Sim) checkRemedy(h *host, name string) {
 // checkEviction is I16 for fault_fencing: the VMs that worked have left the victim.
 func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 	victim := s.host(a.Victim)
-	if p.core.Manager().Nodes[a.Victim] == nil || p.core.Manager().Nodes[a.Victim].Condemned == nil || s.exempt(i16Eviction, subject{}) {
+	if p.core.Manager().Nodes[a.Victim] == nil || p.core.Manager().Nodes[a.Victim].PendingEviction == nil || s.exempt(i16Eviction, subject{}) {
 		return
 	}
 	s.trace(p.h.ID, "evicts node %d for a fault", a.Victim)

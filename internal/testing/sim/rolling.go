@@ -186,11 +186,11 @@ func (s *Sim) checkMayGo(p *process, a rgmanager.RebootTask) {
 		if o != h && s.violated(i21OneNode, subject{}, o.awaited != "") {
 			s.fail("I21", "node %d is told to reboot before node %d has returned", h.ID, o.ID)
 		}
-		if life, _ := m.Lifecycle(o.ID); o != h && life == "ready" {
+		if life, _ := m.CheckInvariants(o.ID); o != h && life == "ready" {
 			staying = staying.With(o.ID)
 		}
 	}
-	if len(staying) == 0 || !m.Conf().Tally(staying, staying, m.ExpectedByHand).Enough() {
+	if len(staying) == 0 || !m.Conf().Tally(staying, staying, m.ExpectedOverride).Enough() {
 		s.fail("I21", "node %d is told to reboot, and the nodes %v have no quorum", h.ID, staying)
 	}
 	for _, name := range h.Names() {
@@ -210,7 +210,7 @@ func (s *Sim) followPlan(p *process, ev rgmanager.Event) {
 	r, _ := ev.(rgmanager.RebootRequest)
 	for _, h := range s.hosts {
 		// After a cancellation, the administrator decides whether another node may go.
-		if back := isMember(m, h.ID) && m.Member(h.ID).Host != h.awaited; back || r.Cancel {
+		if back := isMember(m, h.ID) && m.Member(h.ID).BootID != h.awaited; back || r.Cancel {
 			h.awaited = ""
 		}
 		if m.Nodes[h.ID] != nil && !m.Nodes[h.ID].Drained {

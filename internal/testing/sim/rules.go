@@ -41,7 +41,7 @@ func newRules() rules {
 }
 
 // saw takes in how a service stands.
-func (r *rules) saw(name string, rec rgmanager.Record, now int64) {
+func (r *rules) saw(name string, rec rgmanager.Ownership, now int64) {
 	if rec.Owner != 0 {
 		r.ran[name] = now
 	}
@@ -97,7 +97,7 @@ func (s *Sim) placed(p *process, name string, on cluster.NodeID, start bool) {
 	inPlace = restartsHere || start && s.requestedOn(name, on, cluster.Enable, cluster.Relocate)
 	for i := range c.Services {
 		o := &c.Services[i]
-		rec, _ := m.Record(o.FullName())
+		rec, _ := m.Ownership(o.FullName())
 		at := s.stands[o.FullName()]
 		there := rec.Started && rec.Owner == on && at.on == on && at.since < s.now-brief
 		conflict := !inPlace && (svc.Exclusive > 0 || o.Exclusive > 0)

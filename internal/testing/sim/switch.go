@@ -78,7 +78,7 @@ func (h powerSwitch) cutOff(device string, victim *host, a rgmanager.Fence) erro
 	case device == "watchdog":
 		return nil // it resets itself, and needs no switch
 	case device == "fabric" && h.cut:
-		return cluster.ErrCutOff
+		return cluster.ErrFabricFenced
 	case device == "fabric" && !h.registered: // only a host that is registered can take another's registration
 		return errSilent
 	case how == "late":
@@ -120,7 +120,7 @@ func (s *Sim) fenceNode(at, victim *host) {
 			s.nodeFaultAt[victim.ID] = s.now // I20 allows what an administrator asks for, even if the agent has lied
 			victim.cutBy = nil               // the administrator's node may be in a partition without quorum
 			s.ask(at, &request{verb: "fence_node"}, func(id string) rgmanager.Event {
-				return rgmanager.Fenced{Victim: victim.ID, At: s.time().UnixMilli(), ByHand: &rgmanager.ByHand{ID: id, From: at.ID, By: "root", Method: method, Incarnation: incarnation}}
+				return rgmanager.Fenced{Victim: victim.ID, At: s.time().UnixMilli(), FenceNode: &rgmanager.ManualFence{ID: id, From: at.ID, By: "root", Method: method, Incarnation: incarnation}}
 			})
 			return
 		}
@@ -174,7 +174,7 @@ func (h *host) lose(by *host, device string, leaveOff bool) {
 func (h powerSwitch) Unfence(context.Context, *conf.Config, cluster.NodeID) ([]cluster.Attempt, error) {
 	how := h.How("unfence", "")
 	if how == simhost.Cleanly {
-		return nil, simhost.ErrTold
+		return nil, simhost.ErrInjected
 	}
 	if h.deceived = how == simhost.Lost; !h.deceived {
 		if h.cut {
@@ -184,7 +184,7 @@ func (h powerSwitch) Unfence(context.Context, *conf.Config, cluster.NodeID) ([]c
 		h.cut, h.registered = false, true
 	}
 	if how == simhost.Anyway {
-		return nil, simhost.ErrTold
+		return nil, simhost.ErrInjected
 	}
 	h.unfenced = true
 	return nil, nil

@@ -86,7 +86,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	m := p.core.Manager()
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
-		if !ok || !m.RecordStatus(name).Current() || !m.StampDurable() {
+		if !ok || !m.RecordStatus(name).Current() || !m.EpochStampDurable() {
 			continue
 		}
 		c, err := p.records.Newest(name)

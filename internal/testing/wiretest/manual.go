@@ -33,7 +33,7 @@ func Found(text, pattern string) []string {
 // Options wants what getopt_long(3) is given, as letters and long words, to be the same in
 // a command's usage, its page with its examples, and its completions. The usage is the
 // original's, byte for byte: it lacks the words of unsaid.
-func Options(t *testing.T, command, letters string, long []string, usage string, unsaid ...string) {
+func Options(t *testing.T, command, letters string, long []string, usage string, missing ...string) {
 	options := strings.Split(strings.Trim(strings.ReplaceAll(letters, ":", ""), "?"), "")
 	for _, word := range long {
 		options = append(options, strings.TrimRight(word, ":"))
@@ -48,7 +48,7 @@ func Options(t *testing.T, command, letters string, long []string, usage string,
 	shown = append(shown, Found(examples, ` --(\w[\w-]*)`)...)
 	slices.Sort(shown)
 	for where, got := range map[string][]string{
-		"usage":    slices.Sorted(slices.Values(append(Found(usage, `\B-(\w)\b`), unsaid...))),
+		"usage":    slices.Sorted(slices.Values(append(Found(usage, `\B-(\w)\b`), missing...))),
 		"page":     Found(page, `(?m)^\.It Fl -?(\w[\w-]*)(?: Ar \w+)?$`),
 		"examples": slices.Compact(shown),
 		"bash":     Found(regexp.MustCompile(`(?m)printf.* -h .*$`).FindString(File(t, completions+command+".bash")), ` --?(\w[\w-]*)`),

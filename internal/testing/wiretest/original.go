@@ -12,7 +12,7 @@ import (
 
 // Original is a release of a command that ours is held against: how CMAND_COMPAT calls
 // it, the version that was built in, and the folder of answers that are its own.
-type Original struct{ Compat, Version, Folder string }
+type Original struct{ Compat, Version, Dir string }
 
 // Originals has check look at each case of a command: at those of its folder, with the
 // answers of each release's own folder in their place.
@@ -20,8 +20,8 @@ func Originals(t *testing.T, command string, releases []Original, check func(t *
 	for _, o := range releases {
 		t.Run(o.Version, func(t *testing.T) {
 			cases := Cases(t, command)
-			if o.Folder != "" {
-				for name, files := range Cases(t, o.Folder) {
+			if o.Dir != "" {
+				for name, files := range Cases(t, o.Dir) {
 					if cases[name] == nil {
 						cases[name] = files
 					}
@@ -40,11 +40,11 @@ func Originals(t *testing.T, command string, releases []Original, check func(t *
 
 // Cases reads a folder of testdata/original. Each case is its files' texts by name. Behind
 // some names stands "(no newline)" there, for the archive ends each text with one.
-func Cases(t testing.TB, folder string) map[string]map[string]string {
+func Cases(t testing.TB, dir string) map[string]map[string]string {
 	t.Helper()
-	files, err := filepath.Glob("../../testdata/original/" + folder + "/*.txtar")
+	files, err := filepath.Glob("../../testdata/original/" + dir + "/*.txtar")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no cases in %s: %v", folder, err)
+		t.Fatalf("no cases in %s: %v", dir, err)
 	}
 	cases := map[string]map[string]string{}
 	for _, file := range files {

@@ -34,10 +34,10 @@ type fake struct {
 	Answers map[string]wire.Answer `json:"answers"` // by what is printed
 	Events  []wire.Event           `json:"events"`  // for a watcher; an action ends after them
 
-	Refusals  map[string]refusal          `json:"refusals"` // by what is printed
-	Leaves    bool                        `json:"leaves"`   // it ends soon after it was told to
-	Fences    map[string]wire.FenceAnswer `json:"fences"`   // by what is printed
-	Rehearsal wire.RehearsalAnswer        `json:"rehearsal"`
+	Refusals    map[string]refusal          `json:"refusals"` // by what is printed
+	Leaves      bool                        `json:"leaves"`   // it ends soon after it was told to
+	Fences      map[string]wire.FenceAnswer `json:"fences"`   // by what is printed
+	DeviceCheck wire.FenceDeviceCheckAnswer `json:"rehearsal"`
 
 	shown chan bool
 	over  atomic.Bool // the action: the status is that of the last event
@@ -147,7 +147,7 @@ func serveFile(path string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	f.stop = stop
-	return (&server.Server{Backend: f, Rights: func(uint32, []uint32) wire.Right { return wire.Configure }}).Serve(ctx, l)
+	return (&server.Server{Backend: f, Permissions: func(uint32, []uint32) wire.Permission { return wire.Configure }}).Serve(ctx, l)
 }
 
 // Scripts runs the scripts in testdata/script, or rewrites what they compare

@@ -23,11 +23,11 @@ func Serve(t testing.TB, b wire.Backend, admin bool) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	right := wire.Look
+	permission := wire.Inspect
 	if admin {
-		right = wire.Configure
+		permission = wire.Configure
 	}
-	s := &server.Server{Backend: b, Rights: func(uint32, []uint32) wire.Right { return right }}
+	s := &server.Server{Backend: b, Permissions: func(uint32, []uint32) wire.Permission { return permission }}
 	go func() { ended <- s.Serve(ctx, l) }()
 	t.Cleanup(func() {
 		cancel()

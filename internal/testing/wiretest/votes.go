@@ -77,7 +77,7 @@ func (f *fake) Fence(_ context.Context, q wire.FenceRequest) (wire.FenceAnswer, 
 	return answer, err
 }
 
-func (f *fake) Rehearse(_ context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
+func (f *fake) CheckFenceDevices(_ context.Context, q wire.FenceDeviceCheck) (wire.FenceDeviceCheckAnswer, error) {
 	asked := "rehearse"
 	if q.All {
 		asked += " all"
@@ -85,5 +85,5 @@ func (f *fake) Rehearse(_ context.Context, q wire.Rehearsal) (wire.RehearsalAnsw
 	if q.Force {
 		asked += " force"
 	}
-	return f.Rehearsal, f.refuse(asked)
+	return f.DeviceCheck, f.refuse(asked)
 }

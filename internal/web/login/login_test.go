@@ -79,7 +79,7 @@ func TestCmandSeesTheUser(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error)
 	go func() {
-		served <- (&server.Server{Backend: cmand{}, Rights: func(_ uint32, g []uint32) wire.Right {
+		served <- (&server.Server{Backend: cmand{}, Permissions: func(_ uint32, g []uint32) wire.Permission {
 			select {
 			case groups <- g:
 			default:

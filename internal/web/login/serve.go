@@ -27,8 +27,8 @@ const Lifetime = 12 * time.Hour
 
 const (
 	maxMessage = 8 << 10 // bytes
-	// patience is the timeout for the web server's first message after it has connected.
-	patience = 10 * time.Second
+	// firstMessageTimeout is the timeout for the web server's first message after it has connected.
+	firstMessageTimeout = 10 * time.Second
 	// maxChecks limits the number of concurrent password checks, because PAM may block on an unresponsive
 	// directory server.
 	maxChecks = 16
@@ -98,7 +98,7 @@ func (s *Server) mayAsk(c *net.UnixConn) bool {
 
 // session handles one login, from the password check until c is closed.
 func (s *Server) session(c *net.UnixConn, checks chan struct{}) {
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(firstMessageTimeout))
 	buf := make([]byte, maxMessage)
 	n, err := c.Read(buf)
 	var a attempt

@@ -21,7 +21,7 @@ func offered(s cluster.Service) []cluster.VerbInfo {
 		verbs = []cluster.Verb{cluster.Unfreeze}
 	case s.State == cluster.Failed:
 		verbs = []cluster.Verb{cluster.Disable}
-	case s.AwaitsRoom:
+	case s.AwaitsCapacity:
 		verbs = []cluster.Verb{cluster.Stop, cluster.Disable}
 	case s.State == cluster.Started:
 		verbs = []cluster.Verb{cluster.Relocate, cluster.Restart, cluster.Stop, cluster.Disable, cluster.Freeze}
@@ -131,7 +131,7 @@ func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candida
 func (w action) Title() string { return strings.ToUpper(w.What[:1]) + w.What[1:] }
 
 // previewTime is the timeout of a dry run, which includes the readiness check on all nodes.
-const previewTime = replyTime - patience
+const previewTime = replyTime - statusTimeout
 
 // preview is an action with the answer of its dry run.
 type preview struct {
@@ -188,12 +188,12 @@ func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, er
 	if err != nil {
 		return outcome{}, err
 	}
-	end := outcome{failed: answer.Result.ExitStatus() != 0, words: answer.Result.String()}
+	end := outcome{failed: answer.Result.ExitStatus() != 0, text: answer.Result.String()}
 	if answer.Problem != "" {
 		end.lines = strings.Split(answer.Problem, "\n")
 	}
 	if answer.Owner != 0 && !end.failed {
-		end.words += ", now running on " + p.NodeName(answer.Owner)
+		end.text += ", now running on " + p.NodeName(answer.Owner)
 	}
 	return end, nil
 }
@@ -206,14 +206,14 @@ func (q *request) abort() error {
 		return err
 	}
 	return q.begin("cancel the migration of "+s.Name, link("/service", "name", s.Name), func(ctx context.Context, c *wire.Client) (outcome, error) {
-		return outcome{words: "the VM keeps running on " + p.NodeName(s.Owner)}, c.AbortMigration(ctx, s.Name)
+		return outcome{text: "the VM keeps running on " + p.NodeName(s.Owner)}, c.AbortMigration(ctx, s.Name)
 	})
 }
 
-// rehearse tests all fence devices by querying their status.
-func (q *request) rehearse() error {
+// checkFenceDevices tests all fence devices by querying their status.
+func (q *request) checkFenceDevices() error {
 	return q.begin("test all fence devices", "/fencing", func(ctx context.Context, c *wire.Client) (outcome, error) {
-		answer, err := c.Rehearse(ctx, wire.Rehearsal{All: true})
+		answer, err := c.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: true})
 		if err != nil {
 			return outcome{}, err
 		}
@@ -230,7 +230,7 @@ func (q *request) rehearse() error {
 			failed++
 			end.lines = append(end.lines, n.Node+" did not run the test: "+n.Problem)
 		}
-		end.failed, end.words = failed > 0, fmt.Sprintf("%d of %d tests passed", len(answer.Runs)+len(answer.Silent)-failed, len(answer.Runs)+len(answer.Silent))
+		end.failed, end.text = failed > 0, fmt.Sprintf("%d of %d tests passed", len(answer.Runs)+len(answer.Silent)-failed, len(answer.Runs)+len(answer.Silent))
 		return end, nil
 	})
 }
@@ -250,7 +250,7 @@ func (q *request) acknowledge() error {
 		return err
 	}
 	return q.begin("confirm that "+node+" is powered off", "/fencing", func(ctx context.Context, c *wire.Client) (outcome, error) {
-		return outcome{words: "Marked as fenced"}, c.AckFence(ctx, node)
+		return outcome{text: "Marked as fenced"}, c.AckFence(ctx, node)
 	})
 }
 
@@ -272,7 +272,7 @@ func (q *request) fence() error {
 		if err != nil {
 			return outcome{}, err
 		}
-		end := outcome{failed: answer.Result != wire.FenceSuccess, words: string(answer.Result)}
+		end := outcome{failed: answer.Result != wire.FenceSuccess, text: string(answer.Result)}
 		for _, r := range answer.Runs {
 			end.lines = append(end.lines, strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", cmp.Or(r.Name, r.Agent), r.Result, cluster.FenceCause(r.Error)), ": "))
 		}
@@ -308,8 +308,8 @@ func (q *request) leave() error {
 	return q.begin("stop cmand on "+m.Name, link("/node", "name", m.Name), func(ctx context.Context, c *wire.Client) (outcome, error) {
 		err := c.LeaveCluster(ctx, wire.Leaving{})
 		if errors.Is(err, &wire.Refusal{Code: wire.Busy}) {
-			return outcome{failed: true, words: "refused because services are running; drain the node first"}, nil
+			return outcome{failed: true, text: "refused because services are running; drain the node first"}, nil
 		}
-		return outcome{words: "cmand is stopping"}, err
+		return outcome{text: "cmand is stopping"}, err
 	})
 }

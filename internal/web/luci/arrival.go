@@ -60,9 +60,9 @@ func (f *feed) followArrivals(ctx context.Context) {
 		f.mu.Lock()
 		if next := f.arrivals.with(past); !maps.Equal(next, f.arrivals) {
 			f.arrivals = next
-			f.tell()
+			f.notify()
 		}
 		f.mu.Unlock()
-		wait.Sleep(ctx, patience)
+		wait.Sleep(ctx, statusTimeout)
 	}
 }

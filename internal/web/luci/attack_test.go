@@ -124,28 +124,28 @@ func (l *lab) setTime(now time.Time) {
 func TestManyLogins(t *testing.T) {
 	now := time.Unix(1262304000, 0)
 	d := delays{failed: map[string]*failures{}, now: func() time.Time { return now }}
-	looked := 0
+	checked := 0
 	for range 1000 { // in a row, within 1000 s
 		if d.begin("192.0.2.1", "root") == 0 {
-			looked++
+			checked++
 		}
 		now = now.Add(time.Second)
 	}
-	if looked > 15 {
-		t.Errorf("of 1000 passwords for one user %d are looked at", looked)
+	if checked > 15 {
+		t.Errorf("of 1000 passwords for one user %d are looked at", checked)
 	}
 	if wait := d.begin("192.0.2.2", "root"); wait != 0 {
 		t.Errorf("root at another address waits for %v", wait)
 	}
 	d.succeed("192.0.2.2", "root")
-	looked = 0
+	checked = 0
 	for i := range 1000 {
 		if d.begin("192.0.2.3", fmt.Sprint("user", i)) == 0 {
-			looked++
+			checked++
 		}
 	}
-	if looked > 14 {
-		t.Errorf("of 1000 users from one address %d are looked at", looked)
+	if checked > 14 {
+		t.Errorf("of 1000 users from one address %d are looked at", checked)
 	}
 }
 
@@ -227,10 +227,10 @@ func TestHeaderInjection(t *testing.T) {
 // in from elsewhere, and as often as he likes.
 func TestThousandLogins(t *testing.T) {
 	l := start(t)
-	var looked atomic.Int32
+	var checked atomic.Int32
 	open := l.open
 	l.open = func(ctx context.Context, user, password, address string) (string, account, error) {
-		looked.Add(1)
+		checked.Add(1)
 		return open(ctx, user, password, address)
 	}
 	var all sync.WaitGroup
@@ -245,7 +245,7 @@ func TestThousandLogins(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if n := looked.Load(); n > 15 {
+	if n := checked.Load(); n > 15 {
 		t.Errorf("%d of 1000 passwords are looked at", n)
 	}
 	first := ""

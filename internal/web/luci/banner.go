@@ -31,7 +31,7 @@ func attempts(n int) string {
 }
 
 // responding reports whether the status is current.
-func (p picture) responding(now time.Time) bool { return p.err == nil && now.Sub(p.heard) <= stale }
+func (p picture) responding(now time.Time) bool { return p.err == nil && now.Sub(p.received) <= stale }
 
 // alarm returns a banner about a problem.
 func alarm(to, text string, args ...any) banner {
@@ -43,13 +43,13 @@ func banners(p picture, now time.Time) []banner {
 	st := p.Status
 	var bad, notices []banner
 	switch {
-	case p.heard.IsZero() && p.err != nil:
+	case p.received.IsZero() && p.err != nil:
 		return []banner{alarm("", "cmand is not responding on this node: %s. The cluster state is unknown. Check systemctl status cmand.", wire.SystemError(p.err))}
-	case p.heard.IsZero():
+	case p.received.IsZero():
 		return []banner{alarm("", "cmand is not responding on this node. The cluster state is unknown. Check systemctl status cmand.")}
 	case p.stopped():
 	case !p.responding(now):
-		bad = append(bad, alarm("", "cmand is not responding on this node. This page shows the state at %s.", clock(p.heard)))
+		bad = append(bad, alarm("", "cmand is not responding on this node. This page shows the state at %s.", clock(p.received)))
 	case st.Manager.ServiceRefusal == cluster.TryAgain:
 		bad = append(bad, alarm("", "This node has received no cluster messages for %d s. This page shows the last known state.", st.Age/1000))
 	}

@@ -20,7 +20,7 @@ func TestBannersOfFailures(t *testing.T) {
 	} {
 		s.Name, s.Failure = "service:a", failure
 		now := time.Now()
-		p := picture{heard: now}
+		p := picture{received: now}
 		p.Status = cluster.Status{Quorate: true, Members: []cluster.Member{{Name: "node1", ID: 1, Online: true, Manager: true}},
 			Services: []cluster.Service{s}}
 		all := ""

@@ -24,7 +24,7 @@ func large() view {
 	for i := range 1000 {
 		st.Services = append(st.Services, cluster.Service{Name: fmt.Sprintf("vm:machine%d", i), State: cluster.Started, Owner: cluster.NodeID(i%16 + 1), LastTransition: 1262304000})
 	}
-	p := picture{Event: wire.Event{Status: st}, heard: time.Now()}
+	p := picture{Event: wire.Event{Status: st}, received: time.Now()}
 	return view{picture: p, Title: "Status", Operate: true, Banners: banners(p, time.Now()), Page: p.board("", nil)}
 }
 
@@ -40,13 +40,13 @@ func TestListIsDrawnOnce(t *testing.T) {
 	l := start(t)
 	b := l.as(t, "look")
 	st := large().Status
-	l.hears(t, st)
+	l.setStatus(t, st)
 	if _, text := b.get("/"); strings.Count(text, ">started<") != 1000 || strings.Contains(text, "&lt;tr") {
 		t.Errorf("%d of 1000 services are shown", strings.Count(text, ">started<"))
 	}
 	st.Services = slices.Clone(st.Services)
 	st.Services[7].State = cluster.Disabled
-	l.hears(t, st)
+	l.setStatus(t, st)
 	if _, text := b.get("/"); strings.Count(text, ">started<") != 999 {
 		t.Errorf("after a change %d services are shown as started; want 999", strings.Count(text, ">started<"))
 	}

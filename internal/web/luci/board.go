@@ -36,28 +36,28 @@ type column struct {
 	cluster.Member
 	Short   string // the name without the DNS domain that all nodes share
 	Class   string // CSS class
-	Word    string // the state in one word
+	Label   string // the state in one word
 	Running int    // number of services that the node owns
 	Fenced  bool   // the node is waiting to be fenced
 }
 
 // list caches the rendered service list of a large cluster, for all pages that show the same status snapshot.
 type list struct {
-	mu    sync.Mutex
-	heard time.Time // when luci received the status that html was rendered from
-	seen  uint64    // feed.changes at that time
-	html  template.HTML
+	mu       sync.Mutex
+	received time.Time // when luci received the status that html was rendered from
+	seen     uint64    // feed.changes at that time
+	html     template.HTML
 }
 
 func (l *list) draw(b board) (template.HTML, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.html == "" || !l.heard.Equal(b.heard) || l.seen != b.Seen {
+	if l.html == "" || !l.received.Equal(b.received) || l.seen != b.Seen {
 		var text strings.Builder
 		if err := render(&text, "lines", b); err != nil {
 			return "", err
 		}
-		l.heard, l.seen, l.html = b.heard, b.Seen, template.HTML(text.String())
+		l.received, l.seen, l.html = b.received, b.Seen, template.HTML(text.String())
 	}
 	return l.html, nil
 }
@@ -73,7 +73,7 @@ type line struct {
 // cell is one square of the matrix. It shows whether a service runs, or may run, on one node.
 type cell struct {
 	Class string // CSS class: runs, target, first, next or never
-	Words string
+	Text  string
 }
 
 // hasWords reports whether every word of a filter occurs in the fields of a row.
@@ -124,26 +124,26 @@ func (p picture) columns() []column {
 		if m.QuorumDevice {
 			continue
 		}
-		c := column{Member: m, Class: "good", Word: "online", Running: running[m.ID]}
+		c := column{Member: m, Class: "good", Label: "online", Running: running[m.ID]}
 		switch {
 		case p.Status.AwaitsFencing(m.ID):
-			c.Class, c.Word, c.Fenced = "bad", "fencing", true
+			c.Class, c.Label, c.Fenced = "bad", "fencing", true
 		case p.stopped() && m.Local:
-			c.Class, c.Word = "off", "stopped"
+			c.Class, c.Label = "off", "stopped"
 		case p.stopped():
-			c.Class, c.Word = "off", "unknown"
+			c.Class, c.Label = "off", "unknown"
 		case p.stopping && !m.Online:
-			c.Class, c.Word = "off", "offline"
+			c.Class, c.Label = "off", "offline"
 		case p.stopping && !m.Manager:
-			c.Class, c.Word = "busy", "stopping"
+			c.Class, c.Label = "busy", "stopping"
 		case p.rebootsByPlan(m.ID):
-			c.Class, c.Word = "busy", "rebooting"
+			c.Class, c.Label = "busy", "rebooting"
 		case !m.Online:
-			c.Class, c.Word = "bad", "offline"
+			c.Class, c.Label = "bad", "offline"
 		case m.Problem != "" || !m.Manager:
-			c.Class, c.Word = "bad", "unavailable"
+			c.Class, c.Label = "bad", "unavailable"
 		case m.Drained:
-			c.Class, c.Word = "busy", "drained"
+			c.Class, c.Label = "busy", "drained"
 		}
 		all, names = append(all, c), append(names, m.Name)
 	}
@@ -191,23 +191,23 @@ func (r row) cell(m cluster.Member, suits []cluster.Candidate) cell {
 		return cell{}
 	}
 	v := verdictOf(suits[i])
-	return cell{v.Class, v.Words}
+	return cell{v.Class, v.Text}
 }
 
 // verdict describes whether a node is eligible for a service, and why.
 type verdict struct {
 	cluster.Candidate
 	Class string // CSS class: first, next or never
-	Words string
+	Text  string
 }
 
 func verdictOf(c cluster.Candidate) verdict {
 	v := verdict{c, "next", "eligible: " + c.Reason}
 	switch {
 	case c.Score == "best" && c.Reason == "":
-		v.Class, v.Words = "first", "eligible"
+		v.Class, v.Text = "first", "eligible"
 	case c.Score == "illegal" || c.Score == "best": // "best" with a reason means that the node is currently excluded
-		v.Class, v.Words = "never", "not eligible: "+c.Reason
+		v.Class, v.Text = "never", "not eligible: "+c.Reason
 	}
 	return v
 }
@@ -236,7 +236,7 @@ func (f *feed) suits(ctx context.Context) map[string][]cluster.Candidate {
 	if silent || c.of == now && c.all != nil || time.Now().Before(c.after) {
 		return c.all
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	began := time.Now()
 	all, err := f.cmand.Candidates(ctx, "")

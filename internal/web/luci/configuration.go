@@ -16,9 +16,9 @@ import (
 
 // section is a part of the configuration page, with the element types that can be added to it.
 type section struct {
-	Title, Place string
-	Add          []string
-	Branches     []branch
+	Title, ElementPath string
+	Add                []string
+	Branches           []branch
 }
 
 // pushed describes a configuration version that is or was active.
@@ -45,18 +45,18 @@ func (q *request) configuration() error {
 	}
 	secrets := secretsOf(string(d.text))
 	page.Sections = []section{
-		{Title: "Nodes", Place: "clusternodes", Add: []string{"clusternode"}},
-		{Title: "VMs and services", Place: "rm", Add: []string{"vm", "service"}},
-		{Title: "Failover domains", Place: "rm/failoverdomains", Add: []string{"failoverdomain"}},
-		{Title: "Fence devices", Place: "fencedevices", Add: []string{"fencedevice"}},
-		{Title: "Shared resources", Place: "rm/resources"},
+		{Title: "Nodes", ElementPath: "clusternodes", Add: []string{"clusternode"}},
+		{Title: "VMs and services", ElementPath: "rm", Add: []string{"vm", "service"}},
+		{Title: "Failover domains", ElementPath: "rm/failoverdomains", Add: []string{"failoverdomain"}},
+		{Title: "Fence devices", ElementPath: "fencedevices", Add: []string{"fencedevice"}},
+		{Title: "Shared resources", ElementPath: "rm/resources"},
 	}
 	for i := range page.Sections {
 		s := &page.Sections[i]
-		if e, err := find(root, s.Place); err == nil {
-			s.Branches = branches(e, s.Place, secrets)
+		if e, err := find(root, s.ElementPath); err == nil {
+			s.Branches = branches(e, s.ElementPath, secrets)
 		}
-		if s.Place == "rm" {
+		if s.ElementPath == "rm" {
 			s.Branches = slices.DeleteFunc(s.Branches, func(b branch) bool { return b.Tag != "vm" && b.Tag != "service" })
 		}
 	}
@@ -67,15 +67,15 @@ func (q *request) configuration() error {
 		}
 	}
 	for _, name := range settings {
-		b := branch{Tag: name, Place: name}
+		b := branch{Tag: name, ElementPath: name}
 		for _, one := range branches(root, "", secrets) {
 			if one.Tag == name {
-				b.Says = one.Says
+				b.Summary = one.Summary
 			}
 		}
 		page.Rest = append(page.Rest, b)
 	}
-	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
 	defer cancel()
 	versions, _ := q.site.feed.cmand.ConfigHistory(ctx) // after an error, no rollback is offered
 	past, _ := q.past("")
@@ -87,10 +87,10 @@ func (q *request) configuration() error {
 
 // texts holds the template data of the XML editor page.
 type texts struct {
-	Text   string // the draft's XML, with passwords masked
-	Seen   string // digest of the draft that the page was rendered from
-	Faults conf.Faults
-	Said   string
+	Text    string // the draft's XML, with passwords masked
+	Seen    string // digest of the draft that the page was rendered from
+	Faults  conf.Faults
+	Notices string
 }
 
 // text shows the draft in the XML editor.
@@ -102,13 +102,13 @@ func (q *request) text() error {
 	return q.showText(d, string(d.text), nil, "")
 }
 
-func (q *request) showText(d draft, text string, faults conf.Faults, said string) error {
+func (q *request) showText(d draft, text string, faults conf.Faults, output string) error {
 	q.session.mu.Lock()
 	q.session.shown = d.text
 	masked := q.session.masker.mask(text)
 	q.session.mu.Unlock()
 	p, _ := q.site.feed.now(q.Context())
-	return q.show("text", "Edit cluster.conf", false, p, texts{masked, fmt.Sprintf("%x", digest(d.text)), faults, said})
+	return q.show("text", "Edit cluster.conf", false, p, texts{masked, fmt.Sprintf("%x", digest(d.text)), faults, output})
 }
 
 func digest(text []byte) []byte {
@@ -145,7 +145,7 @@ func (q *request) write() error {
 			return err
 		}
 		for _, c := range conflicts {
-			d.said = append(d.said, "Review this conflict: "+c)
+			d.notices = append(d.notices, "Review this conflict: "+c)
 		}
 	}
 	d.text = next
@@ -174,11 +174,11 @@ func (q *request) back() error {
 	if err != nil || n < 1 {
 		return problem{http.StatusBadRequest, fmt.Sprintf("%q is not a configuration version.", q.PostFormValue("version"))}
 	}
-	now, err := q.inForce(0)
+	now, err := q.configVersion(0)
 	if err != nil {
 		return err
 	}
-	old, err := q.inForce(n)
+	old, err := q.configVersion(n)
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (q *request) back() error {
 	if err != nil {
 		return err
 	}
-	q.keep(draft{base: now.Version, before: now.Text, text: doc.WithVersion(now.Version), said: []string{fmt.Sprintf("This restores version %d under a new version number.", n)}})
+	q.keep(draft{base: now.Version, before: now.Text, text: doc.WithVersion(now.Version), notices: []string{fmt.Sprintf("This restores version %d under a new version number.", n)}})
 	q.redirect("/configuration/review")
 	return nil
 }

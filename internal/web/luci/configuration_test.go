@@ -91,14 +91,14 @@ func TestConfigurationAsAText(t *testing.T) {
 		_, page := b.post("/configuration/text", "token", b.token(), "seen", was, "text", text)
 		return page
 	}
-	for what, c := range map[string]struct{ text, says string }{
+	for what, c := range map[string]struct{ text, message string }{
 		"nothing":                 {text, "<p>No changes.</p>"},
 		"what is no XML":          {"<cluster", "cluster.conf:1"},
 		"an unknown placeholder":  {strings.Replace(text, "***2***", "***9***", 1), "is not a valid password placeholder"},
 		"a placeholder with more": {strings.Replace(text, "***2***", "***2***x", 1), "is not a valid password placeholder"},
 		"no cluster":              {"", "cluster.conf"},
 	} {
-		if page := write(c.text); !strings.Contains(page, c.says) || strings.Contains(page, "hunter2") || l.take() != "" {
+		if page := write(c.text); !strings.Contains(page, c.message) || strings.Contains(page, "hunter2") || l.take() != "" {
 			t.Errorf("%s:\n%s", what, page)
 		}
 	}
@@ -261,7 +261,7 @@ func TestReviewAndReleaseNameEveryStart(t *testing.T) {
 	l := start(t)
 	st := sample()
 	st.Services = []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 1}, {Name: "vm:db", State: cluster.Stopped}}
-	l.hears(t, st)
+	l.setStatus(t, st)
 	b := l.as(t, "configure")
 	_, page := b.post("/protect", "token", b.token(), "guest", name("guest"))
 	if !strings.Contains(page, `<td>vm:db is stopped</td><td class="bad">WILL BE STARTED`) {

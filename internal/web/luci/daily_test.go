@@ -225,7 +225,7 @@ func TestStorageQuorumDeviceAndDisksAreShown(t *testing.T) {
 		link("/service", "name", name("vm:web")): {"vda", "/vm/web"},
 	} {
 		waitFor(t, func() bool {
-			l.hears(t, st)
+			l.setStatus(t, st)
 			_, text := b.get(path)
 			return containsAll(text, want)
 		})

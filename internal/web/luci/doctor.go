@@ -70,6 +70,6 @@ func (q *request) examine() error {
 		one.mu.Lock()
 		defer one.mu.Unlock()
 		one.examined = examination{time.Now(), found, old}
-		return outcome{failed: len(found) > 0 && found[0].Severity != cluster.FoundAdvice, words: count(len(found), "finding")}, nil
+		return outcome{failed: len(found) > 0 && found[0].Severity != cluster.FoundAdvice, text: count(len(found), "finding")}, nil
 	})
 }

@@ -24,15 +24,15 @@ func TestNetworkOf(t *testing.T) {
 // An attacker who has a network of IPv6 waits as one who has an address.
 func TestManyAddresses(t *testing.T) {
 	d := delays{failed: map[string]*failures{}, now: func() time.Time { return time.Unix(1262304000, 0) }}
-	looked := 0
+	checked := 0
 	for i := range 1000 {
 		address := net.IP{0x20, 0x01, 0x0d, 0xb8, 8: byte(i >> 8), 15: byte(i)}
 		if d.begin(address.String(), "root") == 0 {
-			looked++
+			checked++
 		}
 	}
-	if looked > 15 {
-		t.Errorf("of 1000 passwords from one network %d are looked at", looked)
+	if checked > 15 {
+		t.Errorf("of 1000 passwords from one network %d are looked at", checked)
 	}
 }
 

@@ -19,19 +19,19 @@ import (
 // draft holds the configuration changes that an administrator has not yet pushed, that is, activated on the
 // cluster. Each session has its own draft.
 type draft struct {
-	base   int      // the active version that the draft is based on
-	before []byte   // text of the base version
-	text   []byte   // text with the changes
-	said   []string // notices for the user, such as merge conflicts with a newer version
+	base    int      // the active version that the draft is based on
+	before  []byte   // text of the base version
+	text    []byte   // text with the changes
+	notices []string // notices for the user, such as merge conflicts with a newer version
 }
 
 // changed reports whether there is something to push.
 func (d draft) changed() bool { return !bytes.Equal(d.before, d.text) }
 
-// inForce returns a version of the configuration; 0 means the active one. The user must have permission to
+// configVersion returns a version of the configuration; 0 means the active one. The user must have permission to
 // read it.
-func (q *request) inForce(version int) (wire.ConfigText, error) {
-	ctx, cancel := context.WithTimeout(q.Context(), 2*patience)
+func (q *request) configVersion(version int) (wire.ConfigText, error) {
+	ctx, cancel := context.WithTimeout(q.Context(), 2*statusTimeout)
 	defer cancel()
 	text, err := q.session.cmand.Config(ctx, version)
 	if errors.Is(err, &wire.Refusal{Code: wire.Denied}) {
@@ -46,7 +46,7 @@ func (q *request) inForce(version int) (wire.ConfigText, error) {
 // draft returns the session's draft, or the active configuration if there are no changes. If another version
 // has become active, it merges the changes into that version.
 func (q *request) draft() (draft, error) {
-	now, err := q.inForce(0)
+	now, err := q.configVersion(0)
 	if err != nil {
 		return draft{}, err
 	}
@@ -63,9 +63,9 @@ func (q *request) draft() (draft, error) {
 	if err != nil {
 		return draft{}, err
 	}
-	d = draft{base: now.Version, before: now.Text, text: merged, said: append(d.said, fmt.Sprintf("Version %d was activated while you were editing. Your changes have been merged into it.", now.Version))}
+	d = draft{base: now.Version, before: now.Text, text: merged, notices: append(d.notices, fmt.Sprintf("Version %d was activated while you were editing. Your changes have been merged into it.", now.Version))}
 	for _, c := range conflicts {
-		d.said = append(d.said, "Review this conflict: "+c)
+		d.notices = append(d.notices, "Review this conflict: "+c)
 	}
 	q.session.draft = d
 	return d, nil
@@ -97,7 +97,7 @@ type review struct {
 	Starts     []consequence // stopped services that any push starts
 	Errors     conf.Faults   // faults that block the push
 	Warnings   conf.Faults
-	Said       []string
+	Notices    []string
 	Seen       string // identifies the reviewed draft, so that request.push can detect a later change
 	text       []byte // the text to push, with its new version number
 }
@@ -118,7 +118,7 @@ func (r review) Pushable() bool { return len(r.Errors) == 0 && r.Changed() }
 // review lists a draft's changes and the errors that are cheap to find, for the draft summary on the
 // configuration pages. The method request.reviewed adds the full validation.
 func (p picture) review(d draft, types resource.Agents) (review, error) {
-	r := review{Base: d.base, Next: d.base + 1, Said: d.said, Seen: fmt.Sprintf("%d-%x", d.base, digest(d.text))}
+	r := review{Base: d.base, Next: d.base + 1, Notices: d.notices, Seen: fmt.Sprintf("%d-%x", d.base, digest(d.text))}
 	if !d.changed() {
 		return r, nil
 	}
@@ -191,7 +191,7 @@ func (q *request) push() error {
 	}
 	if !r.Pushable() || q.PostFormValue("seen") != r.Seen {
 		if r.Changed() && len(r.Errors) == 0 {
-			r.Said = append(r.Said, "Nothing was pushed because the configuration changed after your review. Review it again.")
+			r.Notices = append(r.Notices, "Nothing was pushed because the configuration changed after your review. Review it again.")
 		}
 		return q.showReview(r)
 	}
@@ -201,12 +201,12 @@ func (q *request) push() error {
 		if err != nil {
 			return outcome{}, err
 		}
-		end := outcome{words: "active on all nodes", lines: answer.Faults}
+		end := outcome{text: "active on all nodes", lines: answer.Faults}
 		for _, n := range answer.Nodes {
 			end.lines = append(end.lines, n.Node+" rejected the configuration: "+n.Problem)
 		}
 		if answer.Problem != "" || len(answer.Faults) > 0 {
-			end.failed, end.words = true, "refused. The active configuration is unchanged and your draft is kept. "+answer.Problem
+			end.failed, end.text = true, "refused. The active configuration is unchanged and your draft is kept. "+answer.Problem
 			return end, nil
 		}
 		end.lines = append(end.lines, fmt.Sprintf("To undo this change, roll back to version %d on the Configuration page.", r.Base))

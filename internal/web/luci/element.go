@@ -14,16 +14,16 @@ import (
 
 // branch is a cluster.conf element with its descendants, prepared for display.
 type branch struct {
-	Tag, Name string
-	Place     string // path of the element; see `place` for the format
-	Says      string // summary of its attributes, without secrets
-	Plain     bool   // the element has no attributes and only groups its children
-	Children  []branch
+	Tag, Name   string
+	ElementPath string // path of the element; see `elementPath` for the format
+	Summary     string // summary of its attributes, without secrets
+	Plain       bool   // the element has no attributes and only groups its children
+	Children    []branch
 }
 
-// place returns the path of element e, such as rm/service=files/fs=data. `above` is the path of the parent.
+// elementPath returns the path of element e, such as rm/service=files/fs=data. `above` is the path of the parent.
 // If siblings have the same tag and name, the second gets the suffix ",2", the third ",3", and so on.
-func place(parent conf.Element, above string, e conf.Element) string {
+func elementPath(parent conf.Element, above string, e conf.Element) string {
 	step, n := e.Name(), 0
 	id := identity(e)
 	if id != "" {
@@ -43,16 +43,16 @@ func place(parent conf.Element, above string, e conf.Element) string {
 	return strings.TrimPrefix(above+"/"+step, "/")
 }
 
-// word returns the display name of an element type.
-func word(tag string) string {
+// displayName returns the display name of an element type.
+func displayName(tag string) string {
 	return cmp.Or(map[string]string{"clusternode": "node", "failoverdomainnode": "node", "failoverdomain": "failover domain", "fencedevice": "fence device",
 		"method": "fence method", "vm": "VM", "altname": "redundant link", "ip": "IP address", "fs": "file system"}[tag], tag)
 }
 
-// find returns the element at a path, in the format that `place` returns.
-func find(root conf.Element, place string) (conf.Element, error) {
+// find returns the element at a path, in the format that `path` returns.
+func find(root conf.Element, path string) (conf.Element, error) {
 	e := root
-	for step := range strings.SplitSeq(place, "/") {
+	for step := range strings.SplitSeq(path, "/") {
 		if step == "" {
 			continue
 		}
@@ -73,13 +73,13 @@ func find(root conf.Element, place string) (conf.Element, error) {
 // own children.
 func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	for _, c := range e.Elements() {
-		b := branch{Tag: c.Name(), Name: identity(c), Place: place(e, at, c), Plain: len(c.Attrs()) == 0}
-		b.Children = branches(c, b.Place, secrets)
+		b := branch{Tag: c.Name(), Name: identity(c), ElementPath: elementPath(e, at, c), Plain: len(c.Attrs()) == 0}
+		b.Children = branches(c, b.ElementPath, secrets)
 		if c.Name() == "fence" {
 			all = append(all, b.Children...)
 			continue
 		}
-		b.Says = attributeSummary(c, secrets)
+		b.Summary = attributeSummary(c, secrets)
 		all = append(all, b)
 	}
 	return all
@@ -215,9 +215,9 @@ func (q *request) element() error {
 	if f.New == "vm" {
 		f.Unmanaged = p.unmanaged(names(root, "rm", "vm"))
 	}
-	title := strings.TrimSpace(word(f.Tag) + " " + f.Name)
+	title := strings.TrimSpace(displayName(f.Tag) + " " + f.Name)
 	if f.New != "" {
-		title = "Add " + word(f.New)
+		title = "Add " + displayName(f.New)
 	}
 	return q.show("element", title, false, p, f)
 }
@@ -266,7 +266,7 @@ func (q *request) save() error {
 			}
 			parent := e
 			e = e.Add(tag)
-			defer func() { next = place(parent, above, e) }()
+			defer func() { next = elementPath(parent, above, e) }()
 		}
 		return q.fill(e)
 	})
@@ -286,9 +286,9 @@ func (q *request) save() error {
 }
 
 // reach returns the element at a path, like `find`, but creates missing unnamed elements along the path.
-func reach(root conf.Element, place string) (conf.Element, error) {
+func reach(root conf.Element, path string) (conf.Element, error) {
 	e := root
-	for step := range strings.SplitSeq(place, "/") {
+	for step := range strings.SplitSeq(path, "/") {
 		next, err := find(e, step)
 		switch {
 		case err == nil:

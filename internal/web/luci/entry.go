@@ -40,16 +40,16 @@ func (p picture) why(past []cluster.Entry) string {
 			break
 		}
 	}
-	words := e.What + " by " + cmp.Or(e.By, "cmand")
+	text := e.What + " by " + cmp.Or(e.By, "cmand")
 	switch {
 	case e.Result != cluster.Success:
-		return words + " failed: " + cmp.Or(e.Reason, e.Result.String())
+		return text + " failed: " + cmp.Or(e.Reason, e.Result.String())
 	case p.foundRunning(e):
 		return p.Reason(e)
 	case e.Reason != "":
-		return words + "; " + e.Reason
+		return text + "; " + e.Reason
 	}
-	return words
+	return text
 }
 
 // foundRunning reports whether a start adopted a service that was already running. In that case, the node

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// patience is how long a page waits for cmand before it is rendered without the answer.
-	patience = time.Second
+	// statusTimeout is how long a page waits for cmand before it is rendered without the answer.
+	statusTimeout = time.Second
 	// pulse is how often luci checks that cmand still responds.
 	pulse = 5 * time.Second
 )
@@ -21,12 +21,12 @@ const (
 type feed struct {
 	cmand *wire.Client // connects as luci's own user, which has read-only access
 
-	mu      sync.Mutex
-	latest  wire.Event
-	heard   time.Time     // time of cmand's last response; zero if there was none
-	err     error         // why cmand is currently unreachable, or nil
-	changed chan struct{} // closed at the next change
-	changes uint64        // number of changes so far
+	mu       sync.Mutex
+	latest   wire.Event
+	received time.Time     // time of cmand's last response; zero if there was none
+	err      error         // why cmand is currently unreachable, or nil
+	changed  chan struct{} // closed at the next change
+	changes  uint64        // number of changes so far
 	// protection lists the services that would not survive a node failure. It is nil if cmand gave no report.
 	protection *cluster.Protection
 	usage      measurement
@@ -50,7 +50,7 @@ func (f *feed) run(ctx context.Context) {
 	wg.Go(func() {
 		for ctx.Err() == nil {
 			err := f.cmand.Watch(ctx, func(ev wire.Event) error {
-				f.set(func() { f.hear(ev) })
+				f.set(func() { f.store(ev) })
 				return nil
 			})
 			f.set(func() { f.err, f.exited = err, true })
@@ -68,29 +68,29 @@ func (f *feed) run(ctx context.Context) {
 	wg.Wait()
 }
 
-// hear stores the latest event. The caller must hold f.mu.
-func (f *feed) hear(ev wire.Event) {
+// store stores the latest event. The caller must hold f.mu.
+func (f *feed) store(ev wire.Event) {
 	if mayHaveMoved(f.latest, ev) {
 		wait.Wake(f.moved)
 	}
 	f.followStop(ev.Status)
-	f.latest, f.heard, f.err = ev, time.Now(), nil
+	f.latest, f.received, f.err = ev, time.Now(), nil
 }
 
 // check polls the status to detect a hung cmand, whose event stream would stay open. The response also updates
 // Status.Age.
 func (f *feed) check(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
 	defer cancel()
 	st, err := f.cmand.Status(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if (err == nil) != (f.err == nil) {
-		f.tell()
+		f.notify()
 	}
 	// An answer that arrives after the last event of a cmand is older than that event.
 	if outdated := f.latest.Left; err == nil && !outdated {
-		f.hear(wire.Event{Status: st, Migrations: f.latest.Migrations})
+		f.store(wire.Event{Status: st, Migrations: f.latest.Migrations})
 	}
 	f.err = err
 }
@@ -99,11 +99,11 @@ func (f *feed) set(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change()
-	f.tell()
+	f.notify()
 }
 
-// tell wakes all goroutines that wait for a change. The caller must hold f.mu.
-func (f *feed) tell() {
+// notify wakes all goroutines that wait for a change. The caller must hold f.mu.
+func (f *feed) notify() {
 	f.changes++
 	close(f.changed)
 	f.changed = make(chan struct{})
@@ -112,9 +112,9 @@ func (f *feed) tell() {
 // picture is a snapshot of the cluster state, from which a page is rendered.
 type picture struct {
 	wire.Event
-	heard time.Time
-	err   error
-	Seen  uint64 // value of feed.changes at the time of the snapshot
+	received time.Time
+	err      error
+	Seen     uint64 // value of feed.changes at the time of the snapshot
 
 	stopping, exited bool // see the fields of feed
 	arrivals         arrivals
@@ -126,14 +126,14 @@ type picture struct {
 // now returns the latest status snapshot, and a channel that is closed when there is a newer one. If there is
 // no snapshot yet, it waits briefly for one.
 func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	for {
 		f.mu.Lock()
-		p, changed := picture{Event: f.latest, heard: f.heard, err: f.err, Seen: f.changes, Protection: f.protection,
+		p, changed := picture{Event: f.latest, received: f.received, err: f.err, Seen: f.changes, Protection: f.protection,
 			stopping: f.stopping, exited: f.exited, arrivals: f.arrivals}, f.changed
 		f.mu.Unlock()
-		if !p.heard.IsZero() || p.err != nil || ctx.Err() != nil {
+		if !p.received.IsZero() || p.err != nil || ctx.Err() != nil {
 			return p, changed
 		}
 		select {

@@ -47,10 +47,10 @@ func (a *agents) resources(ctx context.Context) resource.Agents {
 		return a.types
 	}
 	// The result is shared, so canceling the current request must not abort the query.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*statusTimeout)
 	defer cancel()
 	// The error is ignored: Known then returns the built-in definitions without this host's agents.
-	a.types, _, _ = resource.Known(ctx, resource.Folder)
+	a.types, _, _ = resource.Known(ctx, resource.AgentDir)
 	a.asked = time.Now()
 	return a.types
 }
@@ -143,10 +143,10 @@ func ruled(root conf.Element, tag string) (all []field) {
 	return all
 }
 
-// names returns the name, ref or address of each element that has the given tag. `place` is the path from
+// names returns the name, ref or address of each element that has the given tag. `path` is the path from
 // root to their parent, such as "rm/resources".
-func names(root conf.Element, place, tag string) (all []string) {
-	for step := range strings.SplitSeq(place, "/") {
+func names(root conf.Element, path, tag string) (all []string) {
+	for step := range strings.SplitSeq(path, "/") {
 		next, ok := root.First(step)
 		if !ok {
 			return nil

@@ -49,7 +49,7 @@ func TestListOfGuests(t *testing.T) {
 	st.Services[2] = cluster.Service{Name: "service:a", State: cluster.Started, Owner: 1, VMs: []string{"x", "y"}, Size: cluster.Size{Memory: 64, CPUs: 4}}
 	st.Members[0].Capacity.Unmanaged = []cluster.Guest{{Name: "moved"}, {Name: "off"}, {Name: "twice", Running: true}, {Name: name("web"), Running: true}}
 	st.Members[2].Capacity = &cluster.Capacity{Unmanaged: []cluster.Guest{{Name: "moved", Running: true}, {Name: "off"}, {Name: "twice", Running: true}}}
-	l.hears(t, st)
+	l.setStatus(t, st)
 	p, _ := l.site.feed.now(t.Context())
 	var rows []string
 	for _, g := range p.guestLines() {
@@ -170,7 +170,7 @@ func TestGuestRequestsThatAreRefused(t *testing.T) {
 	refused("Nothing was changed", "/shutdown", "typed", "alpha")
 	st := sample()
 	st.Quorate = false
-	l.hears(t, st)
+	l.setStatus(t, st)
 	refused("may not reach all nodes", "/shutdown", "typed", name("alpha"))
 	for _, service := range []string{name("vm:db"), "vm:none"} {
 		if status, text := b.get(link("/screenshot", "service", service)); status != 502 || strings.Contains(text, "<b>") {

@@ -8,7 +8,7 @@ import (
 
 func TestNodeShowsOldCode(t *testing.T) {
 	l := start(t)
-	l.hears(t, sample())
+	l.setStatus(t, sample())
 	b, node := l.as(t, "configure"), sample().Members[0].Name
 	path := "/node?name=" + url.QueryEscape(node)
 	if _, page := b.get(path); !strings.Contains(page, "Check now") || strings.Contains(page, "needs no reboot") {

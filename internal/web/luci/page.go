@@ -23,7 +23,7 @@ var pageFiles embed.FS
 
 // pages holds the templates of all pages.
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
-	"link": link, "left": left, "word": word, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
+	"link": link, "left": left, "word": displayName, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
 	"fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
 }).ParseFS(pageFiles, "pages/*.html"))
 
@@ -72,12 +72,12 @@ type entry struct {
 
 // menu returns the menu items that the user may see. `here` is the path of the current page. An item is
 // marked as current if it links to the current page or to a parent of that page.
-func menu(here string, right wire.Right, wrong []banner) []entry {
+func menu(here string, permission wire.Permission, wrong []banner) []entry {
 	all := []entry{{Path: "/", Name: "Status"}, {Path: "/vms", Name: "VMs"}, {Path: "/history", Name: "History"}, {Path: "/fencing", Name: "Fencing"}}
-	if right >= wire.Operate {
+	if permission >= wire.Operate {
 		all = append(all, entry{Path: "/whatif", Name: "What if"})
 	}
-	if right >= wire.Configure {
+	if permission >= wire.Configure {
 		all = append(all, entry{Path: "/configuration", Name: "Configuration"}, entry{Path: "/doctor", Name: "Doctor"})
 	}
 	for _, b := range wrong {
@@ -94,11 +94,11 @@ func menu(here string, right wire.Right, wrong []banner) []entry {
 // show renders the named template inside the common layout. `page` is the data that is specific to that
 // template.
 func (q *request) show(name, title string, live bool, p picture, page any) error {
-	right := q.session.may(q.Context(), q.site.now())
+	permission := q.session.may(q.Context(), q.site.now())
 	v := view{picture: p, Title: title, User: q.session.user, Token: q.session.token, Live: live, Page: page,
-		Operate: right >= wire.Operate, Admin: right >= wire.Configure, Banners: banners(p, q.site.now()),
-		Actions: name == "service" && right >= wire.Operate, responds: p.responding(q.site.now())}
-	v.Menu = menu(q.URL.Path, right, v.Banners)
+		Operate: permission >= wire.Operate, Admin: permission >= wire.Configure, Banners: banners(p, q.site.now()),
+		Actions: name == "service" && permission >= wire.Operate, responds: p.responding(q.site.now())}
+	v.Menu = menu(q.URL.Path, permission, v.Banners)
 	q.session.mu.Lock()
 	for _, t := range q.session.tasks {
 		v.Tasks = append([]task{*t}, v.Tasks...)
@@ -134,11 +134,11 @@ func render(w io.Writer, name string, data any) error {
 }
 
 // fail shows an error as a page.
-func (q *request) fail(status int, words string) {
+func (q *request) fail(status int, text string) {
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	q.w.WriteHeader(status)
 	p, _ := q.site.feed.now(q.Context())
-	if q.show("problem", failureTitle(status), false, p, words) != nil {
+	if q.show("problem", failureTitle(status), false, p, text) != nil {
 		io.WriteString(q.w, "luci cannot display this page")
 	}
 }
@@ -161,10 +161,10 @@ func (q *request) redirect(to string) { http.Redirect(q.w, q.Request, to, http.S
 // problem is an error message for the user, with an HTTP status.
 type problem struct {
 	status int
-	words  string
+	text   string
 }
 
-func (p problem) Error() string { return p.words }
+func (p problem) Error() string { return p.text }
 
 // statusOf returns the HTTP status for an error.
 func statusOf(err error) int {

@@ -204,7 +204,7 @@ func TestLoginLeadsToThePageThatWasAskedFor(t *testing.T) {
 func TestServiceWaitsForFencing(t *testing.T) {
 	l := start(t)
 	lost := time.Now().Add(-10 * time.Second).Unix()
-	l.hears(t, cluster.Status{Quorate: true, Local: 1,
+	l.setStatus(t, cluster.Status{Quorate: true, Local: 1,
 		Members: []cluster.Member{{Name: "node1", ID: 1, Configured: true, Online: true, Manager: true}, {Name: "node2", ID: 2, Configured: true}},
 		Services: []cluster.Service{{Name: "vm:web", State: cluster.Recoverable, LastOwner: 2, LastTransition: lost - 30,
 			Failure: &cluster.ResourceFailure{Resource: "vm:web", Operation: "status", Node: 2}}, {Name: "vm:off", State: cluster.Disabled, LastOwner: 2}},

@@ -26,7 +26,7 @@ type resourceRow struct {
 }
 
 func (q *request) parts(r row) (p parts) {
-	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
 	defer cancel()
 	var err error
 	if r.IsVM() {

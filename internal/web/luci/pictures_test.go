@@ -81,7 +81,7 @@ func TestPictures(t *testing.T) {
 	large := large().Status // too many nodes for the board
 	large.Members, large.Services = append(large.Members, cluster.Member{Name: "node17.example.com", ID: 17, Configured: true}), large.Services[:20]
 	many := start(t)
-	many.hears(t, large)
+	many.setStatus(t, large)
 	many.tab(t, browser, "operate", true).shoot("/", "large")
 	many.tab(t, browser, "look", true).shoot("/node?name=node1.example.com", "looker")
 	all(map[string]string{"trouble": "/", "migration": "/service?name=vm:web", "failed": "/service?name=service:db", "waiting": "/service?name=service:files",

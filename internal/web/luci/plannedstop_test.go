@@ -58,7 +58,7 @@ func TestPlannedStopHasOneBanner(t *testing.T) {
 			}
 			go func() {
 				err := node.Watch(t.Context(), func(ev wire.Event) error {
-					f.set(func() { f.hear(ev) })
+					f.set(func() { f.store(ev) })
 					check()
 					return nil
 				})
@@ -67,7 +67,7 @@ func TestPlannedStopHasOneBanner(t *testing.T) {
 			c.Pass(time.Second)
 			stop(t, c)
 			c.Pass(2 * time.Minute)
-			f.set(func() { f.heard = time.Now() }) // as the feed's poll does
+			f.set(func() { f.received = time.Now() }) // as the feed's poll does
 			if check(); !strings.Contains(bannerText(t, f), want) {
 				t.Errorf("after the stop, the banners are %q; want %q", bannerText(t, f), want)
 			}
@@ -80,7 +80,7 @@ func TestPlannedStopHidesNoDanger(t *testing.T) {
 		st := healthyPicture().Status
 		st.Manager.Stopping = true
 		f := newFeed(nil)
-		f.hear(wire.Event{Status: st})
+		f.store(wire.Event{Status: st})
 		return f, st
 	}
 	expect := func(f *feed, want string) {
@@ -91,12 +91,12 @@ func TestPlannedStopHidesNoDanger(t *testing.T) {
 	}
 	f, st := stopping()
 	st.Services[0] = cluster.Service{Name: "vm:a", State: cluster.Failed, LastOwner: 1}
-	f.hear(wire.Event{Status: st})
+	f.store(wire.Event{Status: st})
 	expect(f, "!vm:a failed to stop")
 
 	f, st = stopping()
 	st.Fencing = []cluster.Fencing{{Node: 2}}
-	f.hear(wire.Event{Status: st})
+	f.store(wire.Event{Status: st})
 	expect(f, "!n2 has been waiting to be fenced")
 
 	f, _ = stopping()
@@ -105,10 +105,10 @@ func TestPlannedStopHidesNoDanger(t *testing.T) {
 
 	st = healthyPicture().Status
 	st.Quorate = false
-	f.hear(wire.Event{Status: st}) // the next cmand
+	f.store(wire.Event{Status: st}) // the next cmand
 	expect(f, "!This partition has no quorum")
 
 	f, _ = stopping()
-	f.hear(wire.Event{Status: healthyPicture().Status})
+	f.store(wire.Event{Status: healthyPicture().Status})
 	expect(f, "")
 }

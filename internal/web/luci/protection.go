@@ -17,7 +17,7 @@ func (f *feed) followProtection(ctx context.Context) {
 		_, changed := f.now(ctx)
 		began := time.Now()
 		f.fetchProtection(ctx)
-		wait.Sleep(ctx, min(pulse, max(patience, share*time.Since(began))))
+		wait.Sleep(ctx, min(pulse, max(statusTimeout, share*time.Since(began))))
 		select {
 		case <-changed:
 		case <-time.After(pulse):
@@ -37,7 +37,7 @@ func (f *feed) fetchProtection(ctx context.Context) {
 	defer f.mu.Unlock()
 	if !reflect.DeepEqual(latest, f.protection) {
 		f.protection = latest
-		f.tell()
+		f.notify()
 	}
 }
 

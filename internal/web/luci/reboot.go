@@ -63,9 +63,9 @@ func (q *request) reboot() error {
 	}
 	return q.begin(f.What, "/", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		answer, err := c.Reboot(ctx, f.RebootRequest)
-		end := outcome{failed: answer.Result != cluster.Success, words: answer.Result.String()}
+		end := outcome{failed: answer.Result != cluster.Success, text: answer.Result.String()}
 		if !end.failed && !f.Cancel {
-			end.words = "queued"
+			end.text = "queued"
 		}
 		end.lines = strings.FieldsFunc(answer.Problem, func(r rune) bool { return r == '\n' })
 		return end, err

@@ -51,12 +51,12 @@ func TestPlannedRebootIsNoFault(t *testing.T) {
 	st := cluster.Status{Quorate: true, Local: 1, Manager: cluster.Manager{Running: true},
 		Members: []cluster.Member{{ID: 1, Name: "a", Configured: true, Online: true, Manager: true}, {ID: 2, Name: "b", Configured: true, Drained: true}},
 		Reboot:  &cluster.RebootPlan{State: cluster.PlanRunning, Nodes: []cluster.RebootNode{{ID: 2, Name: "b", Step: cluster.RebootRebooting}}}}
-	l.hears(t, st)
+	l.setStatus(t, st)
 	if _, text := b.get("/"); strings.Contains(text, "banner bad") || !strings.Contains(text, "node 1 of 1: b: rebooting") {
 		t.Errorf("during the reboot:\n%s", text)
 	}
 	st.Reboot = &cluster.RebootPlan{State: cluster.PlanStopped, Nodes: st.Reboot.Nodes, Incident: &cluster.Incident{Kind: cluster.IncidentStopped, Cause: "b has not returned"}}
-	l.hears(t, st)
+	l.setStatus(t, st)
 	_, text := b.get("/")
 	for _, want := range []string{"b is offline", "is stopped: b has not returned", `href="/reboot?node=b">Continue…`} {
 		if !strings.Contains(text, want) {

@@ -37,7 +37,7 @@ func (q *request) confirmRelease() error {
 	if err != nil {
 		return err
 	}
-	active, err := q.inForce(0)
+	active, err := q.configVersion(0)
 	if err != nil {
 		return err
 	}
@@ -61,8 +61,8 @@ func (q *request) release() error {
 	return q.begin("release "+r.Name, "/vms", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		released, err := c.Release(ctx, r.Name)
 		if released.Node == "" {
-			return outcome{words: "Released. The cluster was not running it."}, err
+			return outcome{text: "Released. The cluster was not running it."}, err
 		}
-		return outcome{words: "Released. It keeps running on " + released.Node + ", without failover."}, err
+		return outcome{text: "Released. It keeps running on " + released.Node + ", without failover."}, err
 	})
 }

@@ -68,7 +68,7 @@ const scene = `<?xml version="1.0"?>
 `
 
 // inFrontOf starts luci on a cluster's node1, where everybody has that right, and ends both.
-func inFrontOf(t testing.TB, c *daemontest.Cluster, right wire.Right) *lab {
+func inFrontOf(t testing.TB, c *daemontest.Cluster, permission wire.Permission) *lab {
 	t.Helper()
 	l, err := server.Listen(filepath.Join(t.TempDir(), "s"))
 	if err != nil {
@@ -77,7 +77,7 @@ func inFrontOf(t testing.TB, c *daemontest.Cluster, right wire.Right) *lab {
 	ctx, cancel := context.WithCancel(context.Background())
 	var served sync.WaitGroup
 	served.Go(func() {
-		if err := (&server.Server{Backend: sceneBackend{c.Node(1)}, Rights: func(uint32, []uint32) wire.Right { return right }}).Serve(ctx, l); err != nil {
+		if err := (&server.Server{Backend: sceneBackend{c.Node(1)}, Permissions: func(uint32, []uint32) wire.Permission { return permission }}).Serve(ctx, l); err != nil {
 			t.Error(err)
 		}
 	})

@@ -100,7 +100,7 @@ func (s *site) handler() http.Handler {
 		"POST /logout":   (*request).logout,
 		"POST /act":      (*request).act,
 		"POST /abort":    (*request).abort,
-		"POST /rehearse": (*request).rehearse,
+		"POST /rehearse": (*request).checkFenceDevices,
 		"POST /leave":    (*request).leave,
 		"POST /ack":      (*request).acknowledge,
 		"POST /fence":    (*request).fence,
@@ -255,14 +255,14 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 	seen := r.FormValue("seen") // luci's count of cluster state changes when the page was rendered
 	for s.sessions.of(r, false) == found {
 		p, changed := s.feed.now(r.Context())
-		said := ": \n\n" // an empty comment line of the event stream serves as a keep-alive
+		output := ": \n\n" // an empty comment line of the event stream serves as a keep-alive
 		if now := fmt.Sprint(p.Seen); now != seen {
-			seen, said = now, "data: changed\n\n"
+			seen, output = now, "data: changed\n\n"
 		}
 		if rc.SetWriteDeadline(time.Now().Add(replyTime)) != nil {
 			return
 		}
-		if _, err := fmt.Fprint(w, said); err != nil || rc.Flush() != nil {
+		if _, err := fmt.Fprint(w, output); err != nil || rc.Flush() != nil {
 			return
 		}
 		wait.Sleep(r.Context(), time.Second) // combines rapid changes into one reload

@@ -37,16 +37,16 @@ type session struct {
 	cmand   *wire.Client // connects as the user
 	began   time.Time
 
-	mu       sync.Mutex
-	used     time.Time
-	streams  int
-	right    wire.Right
-	asked    time.Time // time at which session.right was last fetched from cmand
-	tasks    []*task   // oldest first
-	examined examination
-	draft    draft
-	shown    []byte // the draft text that the XML editor last showed
-	masker   masker
+	mu         sync.Mutex
+	used       time.Time
+	streams    int
+	permission wire.Permission
+	asked      time.Time // time at which session.permission was last fetched from cmand
+	tasks      []*task   // oldest first
+	examined   examination
+	draft      draft
+	shown      []byte // the draft text that the XML editor last showed
+	masker     masker
 
 	lookups lookups // has its own lock
 }
@@ -88,9 +88,9 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 	return id, true
 }
 
-// of returns the session of a request, or nil. byHand is true if the user caused the request, and false for
+// of returns the session of a request, or nil. manualFenceResult is true if the user caused the request, and false for
 // an automatic request, which does not keep the session alive.
-func (s *sessions) of(r *http.Request, byHand bool) *session {
+func (s *sessions) of(r *http.Request, manual bool) *session {
 	c, err := r.Cookie(cookieName)
 	if err != nil {
 		return nil
@@ -99,7 +99,7 @@ func (s *sessions) of(r *http.Request, byHand bool) *session {
 	defer s.mu.Unlock()
 	s.expire()
 	found := s.all[c.Value]
-	if found != nil && byHand {
+	if found != nil && manual {
 		found.used = s.now()
 	}
 	return found
@@ -132,21 +132,21 @@ func (s *sessions) expire() {
 
 // may returns the user's permission level, so that pages offer only permitted actions. cmand itself enforces
 // the permissions. If cmand does not respond, the result is the last known level.
-func (s *session) may(ctx context.Context, now time.Time) wire.Right {
+func (s *session) may(ctx context.Context, now time.Time) wire.Permission {
 	s.mu.Lock()
-	right, fresh := s.right, now.Sub(s.asked) < time.Minute
+	permission, fresh := s.permission, now.Sub(s.asked) < time.Minute
 	s.mu.Unlock()
 	if fresh {
-		return right
+		return permission
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	answer, err := s.cmand.Right(ctx)
+	answer, err := s.cmand.Permission(ctx)
 	if err != nil {
-		return right
+		return permission
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.right, s.asked = answer, now
+	s.permission, s.asked = answer, now
 	return answer
 }

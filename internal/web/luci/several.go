@@ -98,7 +98,7 @@ func (q *request) actOnSeveral(p picture) error {
 		for i, w := range b {
 			end, err := w.run(ctx, c, p)
 			if err != nil {
-				end = outcome{failed: true, words: explain(err)}
+				end = outcome{failed: true, text: explain(err)}
 			}
 			if !end.failed {
 				continue
@@ -110,9 +110,9 @@ func (q *request) actOnSeveral(p picture) error {
 			if len(rest) > 0 {
 				end.lines = append(end.lines, "Not attempted: "+strings.Join(rest, ", "))
 			}
-			end.words = fmt.Sprintf("%d of %d done. %s: %s", i, len(b), w.Service, end.words)
+			end.text = fmt.Sprintf("%d of %d done. %s: %s", i, len(b), w.Service, end.text)
 			return end, nil
 		}
-		return outcome{words: cluster.Success.String()}, nil
+		return outcome{text: cluster.Success.String()}, nil
 	})
 }

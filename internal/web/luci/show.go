@@ -77,15 +77,15 @@ func (q *request) service() error {
 	r := p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0]
 	return q.show("service", s.Name, true, p, struct {
 		row
-		Parts    parts
-		Verbs    []cluster.VerbInfo
-		Verdicts []verdict
-		Past     []cluster.Entry
-		Line     timeLine
-		Silent   bool     // the history is unavailable
-		Why      string   // reason for the current placement
-		Advice   []string // what an administrator must do, if anything
-		Place    string   // path of the service's element in cluster.conf
+		Parts       parts
+		Verbs       []cluster.VerbInfo
+		Verdicts    []verdict
+		Past        []cluster.Entry
+		Line        timeLine
+		Silent      bool     // the history is unavailable
+		Why         string   // reason for the current placement
+		Advice      []string // what an administrator must do, if anything
+		ElementPath string   // path of the service's element in cluster.conf
 	}{r, q.parts(r), offered(s), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
 }
@@ -125,7 +125,7 @@ func (p picture) advice(s cluster.Service) []string {
 		if s.Suspended {
 			remedy[i.Kind] = "The cluster resumes it only to shut it down."
 		}
-		if s.AwaitsRoom {
+		if s.AwaitsCapacity {
 			remedy[i.Kind] = "Stop or move another service, or add a node."
 		}
 		return []string{i.Describe(s.Name) + ". " + remedy[i.Kind]}
@@ -140,7 +140,7 @@ func (q *request) node() error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
 	defer cancel()
 	votes, err := q.site.feed.cmand.Membership(ctx)
 	var voter cluster.Voter
@@ -158,14 +158,14 @@ func (q *request) node() error {
 	p.arrivals = p.arrivals.with(past)
 	return q.show("node", m.Name, true, p, struct {
 		column
-		Voter    cluster.Voter
-		Silent   bool // the votes are unavailable
-		Services []row
-		Waiting  []row // services that wait for this node to be fenced
-		Past     []cluster.Entry
-		IfGone   string // URL that simulates this node going down, or coming up if it is offline
-		Place    string // path of the node's element in cluster.conf
-		OldCode  oldCode
+		Voter       cluster.Voter
+		Silent      bool // the votes are unavailable
+		Services    []row
+		Waiting     []row // services that wait for this node to be fenced
+		Past        []cluster.Entry
+		IfGone      string // URL that simulates this node going down, or coming up if it is offline
+		ElementPath string // path of the node's element in cluster.conf
+		OldCode     oldCode
 	}{columns[slices.IndexFunc(columns, func(c column) bool { return c.ID == m.ID })], voter, err != nil, p.rows(func(s cluster.Service) bool { return s.Owner == m.ID }),
 		p.rows(func(s cluster.Service) bool { return s.LastOwner == m.ID && p.waitsFor(s) != "" }),
 		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name),
@@ -174,7 +174,7 @@ func (q *request) node() error {
 
 // past returns the history of a service, oldest first. An empty service means the whole history.
 func (q *request) past(service string) ([]cluster.Entry, error) {
-	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
 	defer cancel()
 	return q.site.feed.cmand.History(ctx, service)
 }
@@ -241,8 +241,8 @@ func (p picture) Took(e cluster.Entry) string {
 	return (time.Duration(max(0, e.Ended-e.Began)) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-// Heard returns the time of cmand's last response.
-func (p picture) Heard() time.Time { return p.heard }
+// LastResponse returns the time of cmand's last response.
+func (p picture) LastResponse() time.Time { return p.received }
 
 // Way describes the nodes of a history entry, such as "from node1 to node2".
 func (p picture) Way(e cluster.Entry) string {

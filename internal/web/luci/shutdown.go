@@ -51,7 +51,7 @@ func (q *request) shutdownGuide() error {
 func (p picture) shutdownObstacle() string {
 	const instead = " Run ccs --stopall --nodisable on a node instead."
 	switch {
-	case p.err != nil || p.heard.IsZero():
+	case p.err != nil || p.received.IsZero():
 		return "cmand is not responding on this node." + instead
 	case !p.Status.Quorate:
 		return "This partition has no quorum, so the request may not reach all nodes." + instead
@@ -75,7 +75,7 @@ func (q *request) shutdown() error {
 		for ; ctx.Err() == nil; wait.Sleep(ctx, time.Second) {
 			_, err := q.site.feed.cmand.Status(ctx)
 			if wire.Absent(err) || errors.Is(err, &wire.Refusal{Code: wire.Internal}) {
-				return outcome{words: "cmand has stopped on " + p.NodeName(p.Status.Local)}, nil
+				return outcome{text: "cmand has stopped on " + p.NodeName(p.Status.Local)}, nil
 			}
 		}
 		return outcome{}, ctx.Err()

@@ -146,9 +146,9 @@ func (f *fake) LeaveCluster(_ context.Context, l wire.Leaving) error {
 	return &wire.Refusal{Code: wire.Busy, Message: "Device or resource busy"}
 }
 
-func (f *fake) Rehearse(_ context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
+func (f *fake) CheckFenceDevices(_ context.Context, q wire.FenceDeviceCheck) (wire.FenceDeviceCheckAnswer, error) {
 	f.do("rehearse")
-	return wire.RehearsalAnswer{Runs: []wire.FenceRun{{Node: name("node1"), From: name("node2"), Name: name("bmc"), Result: "failed", Error: name("no route")}}}, nil
+	return wire.FenceDeviceCheckAnswer{Runs: []wire.FenceRun{{Node: name("node1"), From: name("node2"), Name: name("bmc"), Result: "failed", Error: name("no route")}}}, nil
 }
 
 // name is a name that a careless page would take for HTML.
@@ -194,8 +194,8 @@ func serveSite(t testing.TB, s *site) *lab {
 	return &lab{site: s, server: server, url: server.URL}
 }
 
-// hears has cmand and the site go by another status.
-func (l *lab) hears(t *testing.T, st cluster.Status) {
+// setStatus has cmand and the site go by another status.
+func (l *lab) setStatus(t *testing.T, st cluster.Status) {
 	t.Helper()
 	l.mu.Lock()
 	l.status = st
@@ -216,14 +216,14 @@ func start(t *testing.T) *lab {
 	ctx, cancel := context.WithCancel(context.Background())
 	var served sync.WaitGroup
 	sockets := map[string]dialer{}
-	for _, right := range []wire.Right{wire.Look, wire.Operate, wire.Configure} {
+	for _, permission := range []wire.Permission{wire.Inspect, wire.Operate, wire.Configure} {
 		listener, err := server.Listen(filepath.Join(t.TempDir(), "s"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		sockets[right.String()] = dialer(listener.Addr().String())
+		sockets[permission.String()] = dialer(listener.Addr().String())
 		served.Go(func() {
-			if err := (&server.Server{Backend: l.fake, Rights: func(uint32, []uint32) wire.Right { return right }}).Serve(ctx, listener); err != nil {
+			if err := (&server.Server{Backend: l.fake, Permissions: func(uint32, []uint32) wire.Permission { return permission }}).Serve(ctx, listener); err != nil {
 				t.Error(err)
 			}
 		})

@@ -12,7 +12,7 @@ import (
 
 // healthyPicture has two members and one protected VM.
 func healthyPicture() picture {
-	p := picture{heard: time.Unix(1, 0), Protection: &cluster.Protection{Services: 1}}
+	p := picture{received: time.Unix(1, 0), Protection: &cluster.Protection{Services: 1}}
 	p.Status = cluster.Status{Quorate: true, Local: 1, Services: []cluster.Service{{Name: "vm:a", State: cluster.Started, Owner: 1}, {Name: "vm:off", State: cluster.Disabled}}}
 	for i, node := range []string{"n1", "n2"} {
 		p.Status.Members = append(p.Status.Members, cluster.Member{Name: node, ID: cluster.NodeID(i + 1), Configured: true, Online: true, Manager: true, Capacity: &cluster.Capacity{}})
@@ -44,7 +44,7 @@ func TestSummary(t *testing.T) {
 		p := healthyPicture()
 		c.change(&p)
 		var page strings.Builder
-		if err := render(&page, "summary", view{picture: p, responds: true, Banners: banners(p, p.heard)}.Summary()); err != nil {
+		if err := render(&page, "summary", view{picture: p, responds: true, Banners: banners(p, p.received)}.Summary()); err != nil {
 			t.Fatal(err)
 		}
 		text := html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page.String(), ""))

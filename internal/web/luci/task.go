@@ -30,7 +30,7 @@ const (
 // outcome is the result of a task.
 type outcome struct {
 	failed bool
-	words  string
+	text   string
 	lines  []string
 }
 
@@ -63,11 +63,11 @@ func (q *request) begin(what, next string, do func(context.Context, *wire.Client
 		defer close(ended)
 		end, err := do(q.site.ending, one.cmand)
 		if err != nil {
-			end = outcome{failed: true, words: explain(err)}
+			end = outcome{failed: true, text: explain(err)}
 		}
-		log.Info("task finished", "failed", end.failed, "outcome", end.words)
+		log.Info("task finished", "failed", end.failed, "outcome", end.text)
 		one.mu.Lock()
-		t.Ended, t.Failed, t.Outcome, t.Lines = q.site.now(), end.failed, end.words, end.lines
+		t.Ended, t.Failed, t.Outcome, t.Lines = q.site.now(), end.failed, end.text, end.lines
 		one.mu.Unlock()
 		q.site.feed.set(func() {}) // makes the open pages reload
 	})

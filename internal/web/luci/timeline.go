@@ -22,7 +22,7 @@ type mishap struct {
 	Service string
 	Node    cluster.NodeID // where the operation failed
 	At      int64
-	Words   string
+	Text    string
 }
 
 // stays returns the periods during which each service ran on each node, and the failed operations. `past` is
@@ -99,15 +99,15 @@ type timeLine struct {
 }
 
 type track struct {
-	Name, Link, Words string
-	Spans             []span
-	Faults            []span
+	Name, Link, Text string
+	Spans            []span
+	Faults           []span
 }
 
 type span struct {
-	X, Width     string
-	Colour       int // index of the node's color
-	Label, Words string
+	X, Width    string
+	Colour      int // index of the node's color
+	Label, Text string
 }
 
 // windows lists the periods that a timeline can cover.
@@ -166,7 +166,7 @@ func (p picture) timeLine(past []cluster.Entry, service string, now time.Time) t
 			name = columns[i].Short
 		}
 		in := span{X: at(s.From), Width: fmt.Sprintf("%.2f", max(0.3, 100*float64(s.To-max(s.From, from))/float64(width))), Colour: max(i, 0) % 8,
-			Words: fmt.Sprintf("%s on %s, %s to %s", s.Service, p.NodeName(s.Node), clock(time.UnixMilli(s.From)), clock(time.UnixMilli(s.To)))}
+			Text: fmt.Sprintf("%s on %s, %s to %s", s.Service, p.NodeName(s.Node), clock(time.UnixMilli(s.From)), clock(time.UnixMilli(s.To)))}
 		if service == "" && s.To-max(s.From, from) > width/6 {
 			in.Label = name
 		}
@@ -175,7 +175,7 @@ func (p picture) timeLine(past []cluster.Entry, service string, now time.Time) t
 			on = name
 		}
 		r := find(s.Service, on)
-		r.Spans, r.Words = append(r.Spans, in), r.Words+in.Words+". "
+		r.Spans, r.Text = append(r.Spans, in), r.Text+in.Text+". "
 	}
 	for _, w := range wrong {
 		if w.At > from && (service == "" || w.Service == service) {
@@ -184,7 +184,7 @@ func (p picture) timeLine(past []cluster.Entry, service string, now time.Time) t
 				on = p.shortNames([]string{p.NodeName(w.Node)})
 			}
 			r := find(w.Service, on)
-			r.Faults = append(r.Faults, span{X: at(w.At), Words: w.Words})
+			r.Faults = append(r.Faults, span{X: at(w.At), Text: w.Text})
 		}
 	}
 	for i, c := range columns {

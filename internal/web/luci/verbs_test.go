@@ -14,7 +14,7 @@ func TestEveryVerbHasAButton(t *testing.T) {
 	st := sample()
 	st.Manager.Locked, st.Manager.Maintenance = true, cluster.InMaintenance
 	st.Services[0].Flags = cluster.Partial
-	l.hears(t, st)
+	l.setStatus(t, st)
 	_, status := b.get("/")
 	if !strings.Contains(status, "maintenance mode is on") {
 		t.Error("no banner shows maintenance mode")

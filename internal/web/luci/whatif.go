@@ -79,8 +79,8 @@ func (p picture) where(s cluster.Service) string {
 	return s.State.String() + " on " + p.NodeName(s.Owner)
 }
 
-// told formats a history entry as a single line.
-func (p picture) told(e cluster.Entry) string {
+// formatEntry formats a history entry as a single line.
+func (p picture) formatEntry(e cluster.Entry) string {
 	line := strings.Join(strings.Fields(e.What+" "+e.Service+" "+p.Way(e)), " ")
 	if e.Result != cluster.Success {
 		line += ": " + e.Result.String()
@@ -175,7 +175,7 @@ func play(config string, now cluster.Status, up []string) (cluster.Status, []str
 				steps = append(steps, line)
 			}
 			if h, ok := a.(rgmanager.History); ok {
-				steps = append(steps, p.told(h.Entry))
+				steps = append(steps, p.formatEntry(h.Entry))
 			}
 		}
 	}

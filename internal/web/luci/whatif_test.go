@@ -11,7 +11,7 @@ import (
 func TestWhatIf(t *testing.T) {
 	l := start(t)
 	b := l.as(t, "operate")
-	l.hears(t, cluster.Status{Quorate: true, Local: 1, Cluster: cluster.Info{Name: name("alpha")},
+	l.setStatus(t, cluster.Status{Quorate: true, Local: 1, Cluster: cluster.Info{Name: name("alpha")},
 		Members:  []cluster.Member{{Name: "node1", ID: 1, Configured: true, Online: true}, {Name: "node2", ID: 2, Configured: true, Online: true}, {Name: "node3", ID: 3, Configured: true}},
 		Services: []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 2, LastTransition: 1262304000}, {Name: "vm:db", State: cluster.Started, Owner: 2, LastTransition: 1262304000, Restarts: 1}}})
 	if _, text := b.get("/whatif"); strings.Count(text, " checked>") != 2 {

@@ -17,41 +17,41 @@ var (
 	atRisk      = gauge("fangnetz_node_failure_risk", "Number of services that would not survive the failure of the node, by cause.", "node", "kind")
 )
 
-func capacity(st cluster.Status, tell teller) {
+func capacity(st cluster.Status, emit emitFunc) {
 	for _, m := range st.Members {
 		if c := m.Capacity; c != nil {
-			tell(nodeMemory, c.Host.Memory.Bytes(), m.Name, "total")
-			tell(nodeMemory, c.Usable.Bytes(), m.Name, "usable")
-			tell(nodeMemory, c.Allocated.Memory.Bytes(), m.Name, "allocated")
-			tell(nodeCPUs, float64(c.Host.CPUs), m.Name, "total")
-			tell(nodeCPUs, float64(c.Allocated.CPUs), m.Name, "allocated")
+			emit(nodeMemory, c.Host.Memory.Bytes(), m.Name, "total")
+			emit(nodeMemory, c.Usable.Bytes(), m.Name, "usable")
+			emit(nodeMemory, c.Allocated.Memory.Bytes(), m.Name, "allocated")
+			emit(nodeCPUs, float64(c.Host.CPUs), m.Name, "total")
+			emit(nodeCPUs, float64(c.Allocated.CPUs), m.Name, "allocated")
 		}
 	}
 	for _, s := range st.Services {
 		if s.Size.Memory > 0 {
-			tell(vmMemory, s.Size.Memory.Bytes(), s.Name)
+			emit(vmMemory, s.Size.Memory.Bytes(), s.Name)
 		}
 	}
 	for _, v := range st.Violations {
-		tell(violations, float64(len(v.Services)), v.Group, st.NodeName(v.Node, v.Node.String()))
+		emit(violations, float64(len(v.Services)), v.Group, st.NodeName(v.Node, v.Node.String()))
 	}
 }
 
 // protection exports the services that would not survive a node failure. Without quorum, it exports nothing.
-func (e *exporter) protection(ctx context.Context, tell teller) error {
+func (e *exporter) protection(ctx context.Context, emit emitFunc) error {
 	report, err := e.cmand.Protection(ctx)
 	if errors.Is(err, &wire.Refusal{Code: wire.NoQuorum}) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	tell(unprotected, float64(len(report.Unprotected())))
+	emit(unprotected, float64(len(report.Unprotected())))
 	counts := map[[2]string]int{}
 	for _, r := range report.Risks {
 		counts[[2]string{r.Node, string(r.Kind)}] += len(r.Services)
 	}
 	for labels, n := range counts {
-		tell(atRisk, float64(n), labels[:]...)
+		emit(atRisk, float64(n), labels[:]...)
 	}
 	return nil
 }

@@ -40,9 +40,9 @@ func TestAlertRules(t *testing.T) {
 			t.Errorf("%s is not tested", alert)
 		}
 	}
-	told := tells(t)
+	emitted := fullScrape(t)
 	for _, metric := range found(rules, `\b((?:fangnetz|ha_cluster)_\w+)`) {
-		if !strings.Contains(told, "\n# TYPE "+metric+" ") {
+		if !strings.Contains(emitted, "\n# TYPE "+metric+" ") {
 			t.Errorf("luci does not tell %s", metric)
 		}
 	}
@@ -87,8 +87,8 @@ func expressions(t *testing.T) map[string]string {
 
 var sampleLine = regexp.MustCompile(`(?m)^(\w+)(?:\{(.*)\})? (-?[0-9.]\S*)$`)
 
-// tells is what luci tells of a cluster that has something of everything.
-func tells(t *testing.T) string {
+// fullScrape is what luci tells of a cluster that has something of everything.
+func fullScrape(t *testing.T) string {
 	l := start(t)
 	ahead := int64(-1500)
 	l.mu.Lock()
@@ -101,7 +101,7 @@ func tells(t *testing.T) string {
 // Every query of the dashboard finds something in what luci tells, by Prometheus' own
 // reckoning.
 func TestDashboard(t *testing.T) {
-	text := tells(t)
+	text := fullScrape(t)
 
 	type series struct {
 		Series string `json:"series"`
@@ -116,24 +116,24 @@ func TestDashboard(t *testing.T) {
 		At   string   `json:"eval_time"`
 		Want []sample `json:"exp_samples"`
 	}
-	var told []series
+	var emitted []series
 	for _, m := range sampleLine.FindAllStringSubmatch(text, -1) {
 		grows := 0
 		if strings.Contains(text, "# TYPE "+m[1]+" counter") {
 			grows = 1
 		}
 		labels := strings.TrimPrefix(m[2]+`,instance="node1:9664"`, ",")
-		told = append(told, series{fmt.Sprintf("%s{%s}", m[1], labels), fmt.Sprintf("%s+%dx100", m[3], grows)})
+		emitted = append(emitted, series{fmt.Sprintf("%s{%s}", m[1], labels), fmt.Sprintf("%s+%dx100", m[3], grows)})
 	}
 	var asked []query
 	for _, expr := range expressions(t) {
 		expr = strings.NewReplacer("$instance", "node1:9664", "$__rate_interval", "5m", " or vector(0)", "").Replace(expr)
 		asked = append(asked, query{"count(" + expr + ") > bool 0", "90m", []sample{{"{}", 1}}})
 	}
-	if len(told) < 50 || len(asked) < 20 {
-		t.Fatalf("%d series, %d queries", len(told), len(asked))
+	if len(emitted) < 50 || len(asked) < 20 {
+		t.Fatalf("%d series, %d queries", len(emitted), len(asked))
 	}
-	file, err := json.Marshal(map[string]any{"tests": []any{map[string]any{"interval": "1m", "input_series": told, "promql_expr_test": asked}}})
+	file, err := json.Marshal(map[string]any{"tests": []any{map[string]any{"interval": "1m", "input_series": emitted, "promql_expr_test": asked}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func start(t *testing.T) *fake {
 		t.Fatal(err)
 	}
 	f := &fake{status: sample(), client: wire.New(listener.Addr().String())}
-	server := &server.Server{Backend: f, Rights: func(uint32, []uint32) wire.Right { return wire.Look }}
+	server := &server.Server{Backend: f, Permissions: func(uint32, []uint32) wire.Permission { return wire.Inspect }}
 	var served sync.WaitGroup
 	served.Go(func() {
 		if err := server.Serve(t.Context(), listener); err != nil {

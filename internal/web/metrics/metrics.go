@@ -99,21 +99,21 @@ func (e *exporter) Describe(chan<- *prometheus.Desc) {}
 
 // Collect queries cmand. If a query fails, its metrics are omitted and ha_cluster_scrape_success is 0.
 func (e *exporter) Collect(ch chan<- prometheus.Metric) {
-	tell := func(m metric, value float64, labels ...string) {
+	emit := func(m metric, value float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(m.Desc, m.kind, value, labels...)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTime)
 	defer cancel()
-	for name, ask := range map[string]func(context.Context, teller) error{"pacemaker": e.services, "corosync": e.ring, "cmand": e.counters, "protection": e.protection} {
+	for name, ask := range map[string]func(context.Context, emitFunc) error{"pacemaker": e.services, "corosync": e.ring, "cmand": e.counters, "protection": e.protection} {
 		began := time.Now()
-		err := ask(ctx, tell)
-		tell(scrapeSeconds, time.Since(began).Seconds(), name)
-		tell(scraped, truth(err == nil), name)
+		err := ask(ctx, emit)
+		emit(scrapeSeconds, time.Since(began).Seconds(), name)
+		emit(scraped, truth(err == nil), name)
 	}
 }
 
-// teller sends one metric value, with its labels, to Prometheus.
-type teller func(m metric, value float64, labels ...string)
+// emitFunc sends one metric value, with its labels, to Prometheus.
+type emitFunc func(m metric, value float64, labels ...string)
 
 func truth(b bool) float64 {
 	if b {
@@ -123,28 +123,28 @@ func truth(b bool) float64 {
 }
 
 // ring exports the quorum and link state of corosync.
-func (e *exporter) ring(ctx context.Context, tell teller) error {
+func (e *exporter) ring(ctx context.Context, emit emitFunc) error {
 	votes, err := e.cmand.Membership(ctx)
 	if err != nil {
 		return err
 	}
-	tell(quorate, truth(votes.Quorate))
-	tell(loopLag, float64(votes.LoopLag)/1000)
+	emit(quorate, truth(votes.Quorate))
+	emit(loopLag, float64(votes.LoopLag)/1000)
 	highest := 0
 	for _, n := range votes.Nodes {
 		highest += n.Votes
-		tell(memberVotes, float64(n.Votes), n.Name, n.ID.String(), strconv.FormatBool(n.ID == votes.Local))
+		emit(memberVotes, float64(n.Votes), n.Name, n.ID.String(), strconv.FormatBool(n.ID == votes.Local))
 	}
 	for kind, n := range map[string]int{"expected_votes": votes.Expected, "highest_expected": max(highest, votes.Expected), "total_votes": votes.Total, "quorum": votes.Quorum} {
-		tell(quorumVotes, float64(n), kind)
+		emit(quorumVotes, float64(n), kind)
 	}
-	linkHealth(votes, tell)
+	linkHealth(votes, emit)
 	return nil
 }
 
 // linkHealth exports the state of this node's corosync links. It exports no links if corosync does not report
 // which nodes they reach.
-func linkHealth(votes cluster.VoteTable, tell teller) {
+func linkHealth(votes cluster.VoteTable, emit emitFunc) {
 	var faulty []bool // indexed by link number
 	var addresses []string
 	for _, n := range votes.Nodes {
@@ -167,14 +167,14 @@ func linkHealth(votes cluster.VoteTable, tell teller) {
 		if i < len(addresses) {
 			address = addresses[i]
 		}
-		tell(rings, truth(!bad), strconv.FormatUint(votes.Cluster.Generation, 10), votes.Local.String(), strconv.Itoa(i), address)
+		emit(rings, truth(!bad), strconv.FormatUint(votes.Cluster.Generation, 10), votes.Local.String(), strconv.Itoa(i), address)
 		errors += truth(bad)
 	}
-	tell(ringErrors, errors)
+	emit(ringErrors, errors)
 }
 
 // counters exports cmand's operation counters.
-func (e *exporter) counters(ctx context.Context, tell teller) error {
+func (e *exporter) counters(ctx context.Context, emit emitFunc) error {
 	c, err := e.cmand.Counters(ctx)
 	if err != nil {
 		return err
@@ -183,10 +183,10 @@ func (e *exporter) counters(ctx context.Context, tell teller) error {
 	if err != nil {
 		return err
 	}
-	tell(started, float64(c.Since))
-	tell(decisions, float64(c.Decisions))
-	tell(deciding, c.DecisionTime)
-	tell(historyLag, float64(c.HistoryLag)/1000)
+	emit(started, float64(c.Since))
+	emit(decisions, float64(c.Decisions))
+	emit(deciding, c.DecisionTime)
+	emit(historyLag, float64(c.HistoryLag)/1000)
 	for _, of := range c.Done {
 		victim := ""
 		if of.Node != 0 {
@@ -198,8 +198,8 @@ func (e *exporter) counters(ctx context.Context, tell teller) error {
 			}
 		}
 		labels := func() []string { return []string{of.What, of.Service, victim, of.Result.String()} }
-		tell(done, float64(of.Number), labels()...)
-		tell(doneSeconds, of.Seconds, labels()...)
+		emit(done, float64(of.Number), labels()...)
+		emit(doneSeconds, of.Seconds, labels()...)
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ var errSeen = errors.New("seen")
 
 // services exports the state of nodes, services and migrations. The first event of cmand's status stream
 // (wire.Client.Watch) contains all of it.
-func (e *exporter) services(ctx context.Context, tell teller) error {
+func (e *exporter) services(ctx context.Context, emit emitFunc) error {
 	var p wire.Event
 	if err := e.cmand.Watch(ctx, func(ev wire.Event) error { p = ev; return errSeen }); !errors.Is(err, errSeen) {
 		return err
@@ -219,36 +219,36 @@ func (e *exporter) services(ctx context.Context, tell teller) error {
 		return err
 	}
 	if len(past) > 0 {
-		tell(configured, float64(past[len(past)-1].Since))
+		emit(configured, float64(past[len(past)-1].Since))
 	}
-	tell(stonith, 1)
-	capacity(p.Status, tell)
-	quorumDevice(p.Status, tell)
-	rollingReboot(p.Status.Reboot, tell)
-	tell(maintenance, truth(p.Status.Manager.Locked || p.Status.Manager.Maintenance != ""))
-	tell(inMaintenance, truth(p.Status.Manager.Maintenance != ""))
-	tell(configVersion, float64(p.Status.Cluster.ConfigVersion))
-	tell(pictureAge, float64(p.Status.Age)/1000)
+	emit(stonith, 1)
+	capacity(p.Status, emit)
+	quorumDevice(p.Status, emit)
+	rollingReboot(p.Status.Reboot, emit)
+	emit(maintenance, truth(p.Status.Manager.Locked || p.Status.Manager.Maintenance != ""))
+	emit(inMaintenance, truth(p.Status.Manager.Maintenance != ""))
+	emit(configVersion, float64(p.Status.Cluster.ConfigVersion))
+	emit(pictureAge, float64(p.Status.Age)/1000)
 	waits := map[cluster.NodeID]bool{}
 	for _, f := range p.Status.Fencing {
 		waits[f.Node] = true
-		tell(fencingSince, max(0, time.Since(time.Unix(f.Since, 0)).Seconds()), nodeName(p, f.Node))
-		tell(fencingFailed, float64(f.Attempts), nodeName(p, f.Node))
+		emit(fencingSince, max(0, time.Since(time.Unix(f.Since, 0)).Seconds()), nodeName(p, f.Node))
+		emit(fencingFailed, float64(f.Attempts), nodeName(p, f.Node))
 	}
 	for _, m := range p.Status.Members {
 		if !m.QuorumDevice {
-			node(m, waits[m.ID], tell)
+			node(m, waits[m.ID], emit)
 		}
 	}
 	for _, s := range p.Status.Services {
-		service(s, p, tell)
+		service(s, p, emit)
 	}
 	for _, m := range p.Migrations {
 		labels := func() []string { return []string{m.Service, nodeName(p, m.From), nodeName(p, m.To)} }
-		tell(migrationDone, float64(m.Processed), labels()...)
-		tell(migrationTotal, float64(m.Total), labels()...)
-		tell(migrationRate, m.Rate, labels()...)
-		tell(migrationPause, m.Downtime, labels()...)
+		emit(migrationDone, float64(m.Processed), labels()...)
+		emit(migrationTotal, float64(m.Total), labels()...)
+		emit(migrationRate, m.Rate, labels()...)
+		emit(migrationPause, m.Downtime, labels()...)
 	}
 	return nil
 }
@@ -257,27 +257,27 @@ func nodeName(p wire.Event, id cluster.NodeID) string {
 	return p.Status.NodeName(id, "node "+id.String())
 }
 
-func node(m cluster.Member, waits bool, tell teller) {
+func node(m cluster.Member, waits bool, emit emitFunc) {
 	for status, is := range map[string]bool{"online": m.Online, "standby": m.Drained, "standby_onfail": m.Problem != "", "maintenance": false,
 		"pending": m.Online && !m.Manager, "unclean": waits, "shutdown": false, "expected_up": m.Configured, "dc": m.Master} {
-		tell(nodes, truth(is), m.Name, "member", status)
+		emit(nodes, truth(is), m.Name, "member", status)
 	}
 	standby := "off"
 	if m.Drained {
 		standby = "on"
 	}
-	tell(attributes, 1, m.Name, "standby", standby)
-	tell(nodeDrained, truth(m.Drained), m.Name)
-	tell(nodeProblem, truth(m.Problem != ""), m.Name)
+	emit(attributes, 1, m.Name, "standby", standby)
+	emit(nodeDrained, truth(m.Drained), m.Name)
+	emit(nodeProblem, truth(m.Problem != ""), m.Name)
 	if m.ClockOffset != nil {
-		tell(clockOffset, float64(*m.ClockOffset)/1000, m.Name)
+		emit(clockOffset, float64(*m.ClockOffset)/1000, m.Name)
 	}
 }
 
 // roles maps service states to Pacemaker roles. Any other state is exported as stopped.
 var roles = map[cluster.State]string{cluster.Started: "started", cluster.Starting: "starting", cluster.Stopping: "stopping", cluster.Migrating: "migrating"}
 
-func service(s cluster.Service, p wire.Event, tell teller) {
+func service(s cluster.Service, p wire.Event, emit emitFunc) {
 	role, owner := roles[s.State], ""
 	if role == "" {
 		role = "stopped"
@@ -288,32 +288,32 @@ func service(s cluster.Service, p wire.Event, tell teller) {
 	kind, _, _ := strings.Cut(s.Name, ":")
 	managed := s.Flags&cluster.Frozen == 0 && s.State != cluster.Disabled
 	for status, is := range map[string]bool{"active": s.State == cluster.Started, "orphaned": false, "blocked": len(s.DuplicateOn) > 1, "failed": s.State == cluster.Failed, "failure_ignored": false} {
-		tell(resources, truth(is), owner, s.Name, role, strconv.FormatBool(managed), status, kind, "", "")
+		emit(resources, truth(is), owner, s.Name, role, strconv.FormatBool(managed), status, kind, "", "")
 	}
 	if owner != "" {
 		most := float64(s.MaxRestarts)
 		if s.MaxRestarts == 0 {
 			most = math.Inf(1)
 		}
-		tell(failCount, float64(s.Restarts), owner, s.Name)
-		tell(threshold, most, owner, s.Name)
+		emit(failCount, float64(s.Restarts), owner, s.Name)
+		emit(threshold, most, owner, s.Name)
 	}
 	if s.Incident != nil {
-		tell(incident, 1, s.Name, string(s.Incident.Kind))
+		emit(incident, 1, s.Name, string(s.Incident.Kind))
 	}
-	tell(serviceRestart, float64(s.Restarts), s.Name)
-	tell(serviceInfo, 1, s.Name, s.State.String(), owner)
-	tell(serviceSince, float64(s.LastTransition), s.Name)
-	tell(serviceFrozen, truth(s.Flags&cluster.Frozen != 0), s.Name)
-	tell(serviceSeen, float64(len(s.DuplicateOn)), s.Name)
+	emit(serviceRestart, float64(s.Restarts), s.Name)
+	emit(serviceInfo, 1, s.Name, s.State.String(), owner)
+	emit(serviceSince, float64(s.LastTransition), s.Name)
+	emit(serviceFrozen, truth(s.Flags&cluster.Frozen != 0), s.Name)
+	emit(serviceSeen, float64(len(s.DuplicateOn)), s.Name)
 	if s.Record != nil {
-		tell(recordBehind, truth(!s.Record.Current()), s.Name)
+		emit(recordBehind, truth(!s.Record.Current()), s.Name)
 	}
 	if kind == "vm" {
-		tell(noFailover, truth(s.NoFailoverTarget), s.Name)
+		emit(noFailover, truth(s.NoFailoverTarget), s.Name)
 	}
 	for _, n := range s.NotReady {
-		tell(notReady, 1, s.Name, nodeName(p, n.Node))
+		emit(notReady, 1, s.Name, nodeName(p, n.Node))
 	}
 }
 

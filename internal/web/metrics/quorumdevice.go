@@ -15,22 +15,22 @@ var (
 	diskErrors   = counter("fangnetz_qdisk_errors_total", "Failed heartbeats since qdiskd started.")
 )
 
-func quorumDevice(st cluster.Status, tell teller) {
+func quorumDevice(st cluster.Status, emit emitFunc) {
 	if st.Device == nil {
 		return
 	}
-	tell(deviceVoting, truth(st.Device.Voting), st.Device.Kind)
+	emit(deviceVoting, truth(st.Device.Voting), st.Device.Kind)
 	disk := st.Device.Disk
 	if disk == nil {
 		return
 	}
-	tell(diskMaster, truth(disk.Master == st.Local))
-	tell(diskScore, float64(disk.Score), "current")
-	tell(diskScore, float64(disk.MinScore), "required")
-	tell(diskScore, float64(disk.MaxScore), "maximum")
-	tell(diskLatency, float64(disk.Latency)/1000)
-	tell(diskErrors, float64(disk.Errors))
+	emit(diskMaster, truth(disk.Master == st.Local))
+	emit(diskScore, float64(disk.Score), "current")
+	emit(diskScore, float64(disk.MinScore), "required")
+	emit(diskScore, float64(disk.MaxScore), "maximum")
+	emit(diskLatency, float64(disk.Latency)/1000)
+	emit(diskErrors, float64(disk.Errors))
 	for i, h := range disk.Heuristics {
-		tell(heuristicUp, truth(h.Up), strconv.Itoa(i+1))
+		emit(heuristicUp, truth(h.Up), strconv.Itoa(i+1))
 	}
 }

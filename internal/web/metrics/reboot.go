@@ -7,15 +7,15 @@ var (
 	rebootStep  = gauge("fangnetz_node_reboot_step", "Always 1; present for each node that a rolling reboot has yet to finish.", "node", "step")
 )
 
-func rollingReboot(p *cluster.RebootPlan, tell teller) {
+func rollingReboot(p *cluster.RebootPlan, emit emitFunc) {
 	for _, state := range []cluster.PlanState{cluster.PlanRunning, cluster.PlanCancelling, cluster.PlanStopped} {
-		tell(rebootState, truth(p != nil && p.State == state), string(state))
+		emit(rebootState, truth(p != nil && p.State == state), string(state))
 	}
-	told := map[cluster.NodeID]bool{} // a node that returns from a cancelled turn can be queued again
+	emitted := map[cluster.NodeID]bool{} // a node that returns from a cancelled turn can be queued again
 	for _, n := range p.Pending() {
-		if !told[n.ID] {
-			told[n.ID] = true
-			tell(rebootStep, 1, n.Name, string(n.Step))
+		if !emitted[n.ID] {
+			emitted[n.ID] = true
+			emit(rebootStep, 1, n.Name, string(n.Step))
 		}
 	}
 }

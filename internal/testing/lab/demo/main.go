@@ -39,7 +39,7 @@ func play(ctx context.Context, out io.Writer, bin string, keep bool) (err error)
 	}
 	defer func() { err = l.End(err) }()
 	s := &story{terminal: terminal{ctx: ctx, out: out}, lab: l, host1: l.Host("host1"), host2: l.Host("host2")}
-	err = s.tell()
+	err = s.run()
 	if keep && ctx.Err() == nil {
 		fmt.Fprintf(out, "\nThis is a shell on host1. Use `ssh host2` to reach the other host. Exit to remove both.\n")
 		err = errors.Join(err, s.host1.Shell(ctx))
@@ -55,7 +55,7 @@ type terminal struct {
 	err error
 }
 
-func (t *terminal) say(format string, args ...any) {
+func (t *terminal) narrate(format string, args ...any) {
 	if t.err == nil {
 		fmt.Fprintf(t.out, "\n== "+format+"\n", args...)
 	}

@@ -18,9 +18,9 @@ type story struct {
 	version      int
 }
 
-// tell runs the example cluster from the first boot to a host's death.
-func (s *story) tell() error {
-	for _, part := range []func(){s.boot, s.join, s.machines, s.migrate, s.compare, s.die} {
+// run runs the example cluster from the first boot to a host's death.
+func (s *story) run() error {
+	for _, part := range []func(){s.boot, s.join, s.startVMs, s.migrate, s.compare, s.die} {
 		part()
 	}
 	return s.err
@@ -34,7 +34,7 @@ func (s *story) check(err error) {
 }
 
 func (s *story) boot() {
-	s.say("Power on the two hosts of the example cluster")
+	s.narrate("Power on the two hosts of the example cluster")
 	began := time.Now()
 	s.check(s.lab.PowerOn(s.ctx))
 	s.took("both hosts booted in %s", round(time.Since(began)))
@@ -45,7 +45,7 @@ func (s *story) join() {
 	if s.err != nil {
 		return
 	}
-	s.say("Copy a cluster.conf without services to host2 and start cmand on both hosts")
+	s.narrate("Copy a cluster.conf without services to host2 and start cmand on both hosts")
 	s.version = 1
 	s.check(s.host1.WriteFile(confFile, lab.Article{Version: s.version}.Text(s.lab.Hosts), 0o640))
 	s.do(s.host1, "ssh", "host2.example.com", "mkdir", "-p", "/etc/cluster")
@@ -75,9 +75,9 @@ func (s *story) update() {
 	s.do(s.host1, "ccs_tool", "update", confFile)
 }
 
-// machines defines both on host1 and starts each where it belongs.
-func (s *story) machines() {
-	s.say("Define two VMs in libvirt, on host1 only")
+// startVMs defines both on host1 and starts each where it belongs.
+func (s *story) startVMs() {
+	s.narrate("Define two VMs in libvirt, on host1 only")
 	for _, g := range []lab.Guest{{Name: "vm1", Memory: 384, Ballast: 192, Unit: 1}, {Name: "vm2", Unit: 2}} {
 		if s.err == nil {
 			s.check(s.host1.WriteFile("/root/"+g.Name+".xml", g.XML(), 0o644))
@@ -85,11 +85,11 @@ func (s *story) machines() {
 		}
 	}
 
-	s.say("Add the VMs to cluster.conf, increase config_version and activate the file")
+	s.narrate("Add the VMs to cluster.conf, increase config_version and activate the file")
 	s.update()
 	s.await("host2 knows the services", 20*time.Second, func() bool { return s.prints(s.host2, []string{"clustat"}, "vm:vm2") })
 
-	s.say("Start one VM on each host")
+	s.narrate("Start one VM on each host")
 	s.do(s.host1, "clusvcadm", "-e", "vm:vm1", "-m", s.host1.ClusterName())
 	s.do(s.host1, "clusvcadm", "-e", "vm:vm2", "-m", s.host2.ClusterName())
 	s.do(s.host1, "clustat")
@@ -110,7 +110,7 @@ func (s *story) awaitCounter(h *lab.Host, guest string) time.Duration {
 
 // migrate moves vm1 to host2 through cmand's SSH connection.
 func (s *story) migrate() {
-	s.say("Live-migrate vm1 to host2")
+	s.narrate("Live-migrate vm1 to host2")
 	s.measured("clusvcadm -M", s.host2, func() time.Duration {
 		_, took := s.do(s.host1, "clusvcadm", "-M", "vm:vm1", "-m", s.host2.ClusterName())
 		return took
@@ -121,7 +121,7 @@ func (s *story) migrate() {
 // compare moves it home again as libvirt alone does through SSH. The service is
 // frozen meanwhile, so that the cluster does not interfere.
 func (s *story) compare() {
-	s.say("For comparison, freeze vm1 and migrate it to host1 and back with virsh")
+	s.narrate("For comparison, freeze vm1 and migrate it to host1 and back with virsh")
 	s.do(s.host2, "clusvcadm", "-Z", "vm:vm1")
 	s.measured("virsh --p2p --tunnelled", s.host1, func() time.Duration {
 		_, took := s.do(s.host2, "virsh", "-q", "migrate", "--live", "--p2p", "--tunnelled", "vm1", "qemu+ssh://host1-cluster.example.com/system")
@@ -190,7 +190,7 @@ func (s *story) die() {
 	if s.err != nil {
 		return
 	}
-	s.say("Cut the power to host2 while it runs both VMs")
+	s.narrate("Cut the power to host2 while it runs both VMs")
 	cut := time.Now()
 	s.check(s.host2.PowerOff())
 	started := s.await("both VMs are started on host1", 90*time.Second, func() bool {
@@ -206,7 +206,7 @@ func (s *story) die() {
 	}
 	s.awaitCounter(s.host1, "vm1")
 
-	s.say("The fence agent powers host2 on again; host2 rejoins and vm2 fails back")
+	s.narrate("The fence agent powers host2 on again; host2 rejoins and vm2 fails back")
 	s.await("vm2 runs on host2", 90*time.Second, func() bool {
 		return s.prints(s.host1, []string{"clustat", "-s", "vm:vm2"}, s.host2.ClusterName(), "started")
 	})

@@ -1,0 +1,185 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+)
+
+// unreplicated is a message between daemons that bypasses the replicated state machine. A daemon that joins later
+// does not receive it.
+type unreplicated struct {
+	Removal      *removal             `json:",omitempty"`
+	CheckDevices *deviceCheckQuestion `json:"Rehearse,omitempty"`  // asks for the status of fence devices
+	Examine      *question            `json:",omitempty"`          // asks to run the checks of cmand doctor
+	Check        *checkQuestion       `json:",omitempty"`          // asks for a readiness check of VMs
+	Abort        *abort               `json:",omitempty"`          // asks to abort a migration
+	Sync         *recordSync          `json:",omitempty"`          // asks to multicast a VM's changes in libvirt (clusvcadm --sync); local.Core answers
+	Observe      *observation         `json:",omitempty"`          // asks for the node's resource usage or for a VM screenshot
+	Reboot       *question            `json:",omitempty"`          // asks what the node knows about its own reboot
+	Addresses    *vmQuestion          `json:",omitempty"`          // asks for the IP addresses of a VM
+	Persist      *vmQuestion          `json:",omitempty"`          // asks to define a transient VM in libvirt, before it is released
+	Answer       *answer              `json:"Rehearsed,omitempty"` // answers any of the questions above
+	KeyStep      *keyStep             `json:",omitempty"`
+	KeyDone      *keyDone             `json:",omitempty"`
+	KeyLeft      *keyLeft             `json:",omitempty"`
+	KeyFound     *keyFound            `json:",omitempty"`
+	PowerOff     *powerOff            `json:",omitempty"`
+}
+
+// removal announces that the sender is leaving permanently, so that its votes should no longer be expected.
+type removal struct{ Votes int }
+
+// question is the common part of the requests to a single member. They are multicast, but only node On
+// answers.
+type question struct {
+	ID   string
+	On   cluster.NodeID
+	Time time.Duration // how long the member may work on the question
+}
+
+// answer is a member's reply to a question.
+type answer struct {
+	ID        string
+	Runs      []wire.FenceRun      `json:",omitempty"` // answers unreplicated.CheckDevices
+	Found     *cluster.Examination `json:",omitempty"` // answers unreplicated.Examine
+	Ready     *readiness.Report    `json:",omitempty"` // answers unreplicated.Check
+	Usage     *cluster.Usage       `json:",omitempty"` // answers unreplicated.Observe
+	Image     []byte               `json:",omitempty"` // answers unreplicated.Observe
+	Reboot    *cluster.RebootFacts `json:",omitempty"` // answers unreplicated.Reboot
+	Addresses cluster.VMAddresses  `json:",omitempty"` // answers unreplicated.Addresses
+	Running   bool                 `json:",omitempty"` // answers unreplicated.Persist
+	Problem   string               `json:",omitempty"` // why the request failed
+}
+
+// awaited is a question that this node has sent and that is still unanswered.
+type awaited struct {
+	on     cluster.NodeID
+	answer chan answer // has capacity 1
+}
+
+// broadcastUnreplicated multicasts an aside.
+func (l *link) broadcastUnreplicated(ctx context.Context, a unreplicated) {
+	l.broadcast(ctx, a, func(data []byte) replica.Message { return replica.Message{Unreplicated: data} })
+}
+
+// broadcastProgress multicasts the progress of a migration.
+func (l *link) broadcastProgress(ctx context.Context, m cluster.Migration) {
+	l.broadcast(ctx, m, func(data []byte) replica.Message { return replica.Message{Progress: data} })
+}
+
+func (l *link) broadcast(ctx context.Context, what any, message func(data []byte) replica.Message) {
+	data, err := json.Marshal(what)
+	if err == nil {
+		data, err = json.Marshal(message(data))
+	}
+	if err != nil {
+		l.log.Error("cannot encode a message", "err", err)
+		return
+	}
+	l.send(ctx, data)
+}
+
+// answerTime is how long a node waits for an answer beyond the time limit of its question.
+const answerTime = 15 * time.Second
+
+// errLate means that a question was not answered in time.
+var errLate = errors.New("the node did not answer in time")
+
+// receiveUnreplicated decodes an aside and dispatches it to the component of the daemon that handles it. It runs on the
+// event loop.
+func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) {
+	what := &unreplicated{}
+	if json.Unmarshal(a.Data, what) != nil {
+		return // the message comes from a later release
+	}
+	if r := what.Removal; r != nil {
+		d.voting.leaving[a.From] = &departing{votes: r.Votes, known: d.core.View().Members}
+	}
+	if q := what.CheckDevices; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.checkDevicesFor(ctx, *q) })
+	}
+	if q := what.Examine; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.examineFor(ctx, *q) })
+	}
+	if q := what.Check; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerCheck(ctx, *q) })
+	}
+	if q := what.Observe; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerObservation(ctx, *q) })
+	}
+	if q := what.Addresses; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerAddresses(ctx, *q) })
+	}
+	if q := what.Persist; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerPersist(ctx, *q) })
+	}
+	if q := what.Reboot; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerRebootFacts(ctx, *q) })
+	}
+	if q := what.Abort; q != nil && q.On == d.self {
+		end := answer{ID: q.ID, Problem: d.abortHere(q.Service, q.By)}
+		d.wg.Go(func() { d.broadcastUnreplicated(ctx, unreplicated{Answer: &end}) })
+	}
+	if r := what.Answer; r != nil {
+		if q, ok := d.asked[r.ID]; ok && q.on == a.From {
+			q.answer <- *r
+			delete(d.asked, r.ID)
+		}
+	}
+	if p := what.PowerOff; p != nil {
+		d.addPowerOffHistory(a.From, *p)
+	}
+	d.receiveKeyMessage(ctx, a.From, what)
+}
+
+// viewed passes a new membership to the components that track votes, corosync key changes and health, and
+// fails the pending questions to members that have left. It runs on the event loop.
+func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
+	for id, q := range d.asked {
+		if !v.Members.Has(q.on) {
+			q.answer <- answer{Problem: "the node left the cluster"}
+			delete(d.asked, id)
+		}
+	}
+	d.departed(ctx, v)
+	d.keyViewed(v)
+	d.monitor.YieldFenceDevices()
+}
+
+// askMember sends a question to a member and waits for the answer, for at most limit plus answerTime. `put`
+// wraps the question in an aside. A failure is returned in answer.Problem.
+func (l *link) askMember(ctx context.Context, on cluster.NodeID, limit time.Duration, put func(*question) unreplicated) answer {
+	a := awaited{on, make(chan answer, 1)}
+	key := ""
+	if !l.query(ctx, func() {
+		l.lastID++
+		key = fmt.Sprintf("%s-%d", l.runID, l.lastID)
+		l.asked[key] = a
+	}) {
+		return answer{Problem: errStopping.Error()}
+	}
+	defer l.query(context.WithoutCancel(ctx), func() { delete(l.asked, key) })
+	what := put(&question{ID: key, On: on, Time: limit})
+	l.broadcastUnreplicated(ctx, what)
+	late := time.NewTimer(limit + answerTime)
+	defer late.Stop()
+	select {
+	case r := <-a.answer:
+		return r
+	case <-late.C:
+		return answer{Problem: errLate.Error()}
+	case <-l.stopped:
+		return answer{Problem: errStopping.Error()}
+	case <-ctx.Done():
+		return answer{Problem: context.Cause(ctx).Error()}
+	}
+}

@@ -1,0 +1,205 @@
+package rgmanager
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// maxSteps limits the number of operations in a simulation (type trial). A simulation that needs more steps
+// is assumed to be looping.
+const maxSteps = 100_000
+
+// Try performs a dry run of a request. It returns the result, the node that would then run the service, and
+// the operations that would be performed. The manager itself does not change. A Start or Migrate fails if
+// the reported problems predict a failure, or if the `predictFailure` callback returns a reason.
+func (m *Manager) Try(r Request, predictFailure func(Action) string) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+	return m.TryInTurn(predictFailure)(r)
+}
+
+// TryInTurn returns a function like Try for consecutive requests. Each request sees the state that the
+// previous one left.
+func (m *Manager) TryInTurn(predictFailure func(Action) string) func(Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+	t, first := &dryRun{predictFailure: predictFailure}, true
+	state, err := m.Snapshot()
+	if err == nil {
+		t.m, err = Restore(state)
+	}
+	return func(r Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+		if err != nil {
+			return cluster.Failure, 0, cluster.DryRun{Steps: []string{err.Error()}}
+		}
+		t.request, t.reply, t.DryRun = r, nil, cluster.DryRun{Steps: []string{}, Candidates: t.m.candidatesFor(r)}
+		if first {
+			t.underWay()
+			first = false
+		}
+		t.step(t.request)
+		t.run()
+		if t.reply == nil {
+			return cluster.TryAgain, 0, t.DryRun
+		}
+		t.Problem = t.reply.Problem
+		return t.reply.Result, t.reply.Owner, t.DryRun
+	}
+}
+
+// dryRun is a simulation in which every operation succeeds unless it is predicted to fail.
+type dryRun struct {
+	cluster.DryRun
+	m              *Manager // a copy of the real manager
+	request        Request
+	predictFailure func(Action) string // if nil, only reported problems cause failures
+	// facts holds the nodes' answers in the dry run of a rolling reboot. Without them, such a reboot does not advance.
+	facts map[cluster.NodeID]cluster.RebootFacts
+	todo  []Action
+	reply *Reply
+}
+
+// failure returns why an operation is predicted to fail, or "" if it would succeed.
+func (t *dryRun) failure(a Action) string {
+	if why := t.m.predict(a); why != "" || t.predictFailure == nil {
+		return why
+	}
+	return t.predictFailure(a)
+}
+
+// warnOfDefect reports a start after which the VM would not work correctly.
+func (t *dryRun) warnOfDefect(a Start) {
+	s := t.m.Services[a.Service]
+	if s == nil || s.LastOwner == a.On {
+		return
+	}
+	if _, text := t.m.defect(s, s.LastOwner, a.On); text != "" {
+		t.Warnings = append(t.Warnings, s.name+": "+text)
+	}
+}
+
+// step applies an event to the copy and collects the resulting actions.
+func (t *dryRun) step(ev Event) { t.take(t.m.Step(ev)) }
+
+// run completes operations until the request is answered or none is left.
+func (t *dryRun) run() {
+	for i := 0; t.reply == nil && len(t.todo) > 0 && i < maxSteps; i++ {
+		next := t.todo[0]
+		t.todo = t.todo[1:]
+		t.end(next)
+	}
+}
+
+func (t *dryRun) take(actions []Action) {
+	for _, a := range actions {
+		switch a := a.(type) {
+		case Reply:
+			if a.ID == t.request.ID {
+				t.reply = &a
+			}
+		case Start, Stop, Migrate, Convalesce:
+			// Operations on other services are listed too, because the request caused them.
+			t.Steps = append(t.Steps, t.m.Named(a.String()))
+			if failure := t.failure(a); failure != "" {
+				t.Steps[len(t.Steps)-1] += " (would fail: " + failure + ")"
+				t.NotReady = true
+			} else if start, ok := a.(Start); ok {
+				t.warnOfDefect(start)
+			}
+			t.todo = append(t.todo, a)
+		case Fence:
+			// Ending maintenance mode can fence nodes. The dry run only lists that step.
+			t.Steps = append(t.Steps, t.m.Named(a.String()))
+		case Inquire:
+			t.Steps = append(t.Steps, t.m.Named(Fence{On: a.On, Victim: a.About}.String())+" (unless it is running the cluster)")
+		case RebootTask:
+			if t.facts != nil {
+				t.todo = append(t.todo, a)
+			}
+		case Find, Probe:
+			t.todo = append(t.todo, a)
+		}
+	}
+	if stored := t.m.AwaitedStore(); stored != nil {
+		t.step(stored)
+	}
+}
+
+// underWay adds the operations that are already in progress to the simulation.
+func (t *dryRun) underWay() {
+	for _, name := range t.m.Names() {
+		s := t.m.Services[name]
+		j := s.Job
+		if j == nil {
+			continue
+		}
+		switch j.Phase {
+		case starting:
+			t.todo = append(t.todo, t.m.withIncarnation(Start{Op: j.Op, On: j.Node, Service: name}))
+		case stopping, cleaning:
+			t.todo = append(t.todo, t.m.withIncarnation(Stop{Op: j.Op, On: j.Node, Service: name}))
+		case migrating:
+			t.todo = append(t.todo, t.m.withIncarnation(Migrate{Op: j.Op, On: j.Node, Service: name, To: j.Target}))
+		case convalescing:
+			t.todo = append(t.todo, t.m.withIncarnation(Convalesce{Op: j.Op, On: j.Node, Service: name}))
+		case finding, settling:
+			for _, id := range j.Awaiting {
+				t.todo = append(t.todo, t.m.withIncarnation(Find{On: id, Services: []FindQuery{{j.Op, name}}}))
+			}
+		default:
+			continue
+		}
+		if name == t.request.Service {
+			t.Steps = append(t.Steps, fmt.Sprintf("wait for the current operation: %s on %s", j.Kind, t.m.nodeName(j.Node)))
+		}
+	}
+}
+
+// end simulates the completion of an operation.
+func (t *dryRun) end(a Action) {
+	t.m.Now++ // each operation takes some time
+	now := t.m.Now
+	switch a := a.(type) {
+	case Start:
+		failure := t.failure(a)
+		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Unstarted: failure != ""})
+	case Stop:
+		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case Migrate:
+		failure := t.failure(a)
+		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Running: failure != "", Unstarted: failure != ""})
+	case Convalesce:
+		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case RebootTask:
+		t.endRebootTask(a)
+	case Probe:
+		ev := Probed{Op: a.Op, Node: a.On, At: now}
+		for _, name := range t.m.Names() {
+			if s := t.m.Services[name]; s.Owner == a.On && s.State == cluster.Started {
+				ev.Running = append(ev.Running, name)
+			}
+		}
+		t.step(ev)
+	case Find:
+		ev := Found{Node: a.On, At: now}
+		for _, q := range a.Services {
+			s := t.m.Services[q.Service]
+			ev.Services = append(ev.Services, FindResult{Op: q.Op, Running: s != nil && s.Owner == a.On && s.State == cluster.Started})
+		}
+		t.step(ev)
+	}
+}
+
+// Named replaces the node IDs in the text of an event or action with node names.
+func (m *Manager) Named(text string) string {
+	return nodeIDRef.ReplaceAllStringFunc(text, func(ref string) string {
+		text, id, _ := strings.Cut(ref, " ")
+		n, err := strconv.ParseUint(id, 10, 32)
+		if err != nil {
+			return ref
+		}
+		return text + " " + m.nodeName(cluster.NodeID(n))
+	})
+}
+
+var nodeIDRef = regexp.MustCompile(`\b(on|by|about|to|from|fence|fencing|unfence|evict|probe|depart) (\d+)\b`)
