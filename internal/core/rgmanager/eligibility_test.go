@@ -136,6 +136,19 @@ func (c domainCase) refused(id int) bool {
 	return c.lonely[id] || exclusiveTexts[c.exclusive] && c.busy[id]
 }
 
+// withoutRefused returns the case as an automatic start ranks it: a node that the exclusive rule excludes counts as
+// offline (docs/differences.md, "Services and VMs").
+func (c domainCase) withoutRefused() domainCase {
+	c.online = slices.Clone(c.online)
+	for i := range c.online {
+		c.online[i] = c.online[i] && !c.refused(i+1)
+	}
+	if c.refused(c.owner) {
+		c.owner = 0
+	}
+	return c
+}
+
 // script is the case as a scenario that asks all three questions.
 func (c domainCase) script() string {
 	var b strings.Builder
@@ -186,7 +199,7 @@ func TestEligibility(t *testing.T) {
 		var candidates []string
 		for id := 1; id <= 4; id++ {
 			fmt.Fprintf(&want, "n%d %s\n", id, c.score(id))
-			if c.score(id) == "best" && id != c.owner && !c.refused(id) {
+			if c.withoutRefused().score(id) == "best" && id != c.owner {
 				candidates = append(candidates, fmt.Sprintf("n%d", id))
 			}
 		}

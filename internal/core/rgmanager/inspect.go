@@ -74,7 +74,7 @@ func (m *Manager) StartCandidates(name string) cluster.NodeIDs {
 	if s == nil {
 		return nil
 	}
-	online := m.eligible()
+	online := m.withoutRivals(s, m.eligible(), (*service).has)
 	rate := m.rater(s, online)
 	return filter(online, func(id cluster.NodeID) bool {
 		running := id == s.Owner && s.State == cluster.Started
