@@ -60,7 +60,7 @@ func (p *process) endForRestart() {
 	if standIn, ok := p.core.StandIn(s.time()); ok {
 		standIn.Begin(s.time(), p.core.Conf())
 		h.standIn = &standIn
-		h.tellStandIn()
+		h.notifyStandIn()
 	}
 	p.die(cluster.ProcessDied)
 	s.after(h.restartTakes, func() {
@@ -70,8 +70,8 @@ func (p *process) endForRestart() {
 	})
 }
 
-// tellStandIn reports the host's ring to its stand-in.
-func (h *host) tellStandIn() {
+// notifyStandIn reports the host's ring to its stand-in.
+func (h *host) notifyStandIn() {
 	if h.standIn == nil || h.ring == nil {
 		return
 	}

@@ -23,9 +23,9 @@ type causes struct {
 
 // failure is a stop that failed, and what it should have stopped.
 type failure struct {
-	on      cluster.NodeID
-	at      int64
-	machine *simhost.Run
+	on cluster.NodeID
+	at int64
+	vm *simhost.Run
 }
 
 // restarts are those of one service on one node.
@@ -60,7 +60,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 			s.checkRemedy(h, a.Service)
 		}
 	}
-	if m != nil && (h.suffered(a.Service) || m.Health.Fault == cluster.FaultWatchdog) && strings.Contains(s.set.limits, "fault_timeout") {
+	if m != nil && (h.hadProblem(a.Service) || m.Health.Fault == cluster.FaultWatchdog) && strings.Contains(s.set.limits, "fault_timeout") {
 		return
 	}
 	if m == nil || !p.quorate {
@@ -84,7 +84,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	switch {
 	case c == nil:
 	case a.Hard:
-		ok = s.keptOut(p, h.ID) || !p.core.Manager().Quorate // by fewer votes than the ring has
+		ok = s.excluded(p, h.ID) || !p.core.Manager().Quorate // by fewer votes than the ring has
 	case job == "recover":
 		ok = false // its status check cannot have failed
 	case job == "leave":
@@ -102,8 +102,8 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	}
 }
 
-// keptOut reports whether the cluster gives a node nothing.
-func (s *Sim) keptOut(p *process, id cluster.NodeID) bool {
+// excluded reports whether the cluster gives a node nothing.
+func (s *Sim) excluded(p *process, id cluster.NodeID) bool {
 	for _, m := range p.core.Manager().Status(id).Members {
 		if m.ID == id {
 			return m.Problem != ""
@@ -126,7 +126,7 @@ func (s *Sim) hidden() {
 	for _, name := range sorted(s.failed) {
 		f := s.failed[name]
 		h := s.host(f.on)
-		if h.Runs[name] != f.machine || s.exempt(i6FailureShown, subject{service: name}) {
+		if h.Runs[name] != f.vm || s.exempt(i6FailureShown, subject{service: name}) {
 			delete(s.failed, name)
 			continue
 		}

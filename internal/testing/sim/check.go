@@ -17,13 +17,13 @@ import (
 type checks struct {
 	broken error // the first invariant that was broken
 
-	exits    map[member]cluster.Reason // how a life of a cmand ended
-	inForce  map[int]string            // texts of cluster.conf, by version
-	pushed   map[int]string            // likewise, those whose update was acknowledged by all
-	digests  map[moment]uint64         // of what the managers know
-	fences   []int64                   // when
-	fencer   map[cluster.NodeID]round  // by victim
-	formedAt int64                     // when a cluster last formed
+	exits         map[member]cluster.Reason // how a life of a cmand ended
+	activeConfigs map[int]string            // texts of cluster.conf, by version
+	pushed        map[int]string            // likewise, those whose update was acknowledged by all
+	digests       map[moment]uint64         // of what the managers know
+	fences        []int64                   // when
+	fencer        map[cluster.NodeID]round  // by victim
+	formedAt      int64                     // when a cluster last formed
 
 	usage        usage                  // of the exemptions
 	disturbances map[scope]period       // that have not ended
@@ -59,10 +59,10 @@ type mark struct{ applied uint64 }
 
 func newChecks() checks {
 	return checks{usage: usage{}, disturbances: map[scope]period{}, abandoned: map[string]abandonment{},
-		exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
+		exits: map[member]cluster.Reason{}, activeConfigs: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
-		planned: plannedStops{lingers: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState()}
+		planned: plannedStops{stopDurations: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState()}
 }
 
 func (s *Sim) fail(invariant, format string, args ...any) {
@@ -108,26 +108,26 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 	s.noteOrderedReboots(m)
 	s.noteDeparture(p, m)
 	for _, h := range s.hosts {
-		switch _, known := p.condemned[h.ID]; {
+		switch _, known := p.evictionPendingSince[h.ID]; {
 		case !m.MustBeFenced(h.ID):
-			delete(p.condemned, h.ID)
+			delete(p.evictionPendingSince, h.ID)
 		case m != p.manager:
-			p.condemned[h.ID] = 0 // it knew when it came
+			p.evictionPendingSince[h.ID] = 0 // it knew when it came
 		case !known:
-			p.condemned[h.ID] = s.now
+			p.evictionPendingSince[h.ID] = s.now
 			delete(s.reboots.overridden, override{p, h.ID, h.Boots}) // it was about an earlier fencing
 		}
 	}
 	if m != p.manager { // it may have formed again, in the same ring
 		maps.DeleteFunc(s.digests, func(at moment, _ uint64) bool { return at.ring == p.ring })
 	}
-	told := 0
+	reported := 0
 	for _, e := range effects {
 		if _, ok := e.(local.Applied); ok {
-			told++
+			reported++
 		}
 	}
-	if m != p.manager && uint64(told) == p.core.Applied() { // it has seen nothing else: a cluster forms
+	if m != p.manager && uint64(reported) == p.core.Applied() { // it has seen nothing else: a cluster forms
 		p.formed = false
 	}
 	p.manager, p.applied = m, p.core.Applied()
@@ -236,7 +236,7 @@ func (s *Sim) checkPeriodically() {
 		}
 		s.alone(h)
 		s.checkStopsBegun(h)
-		s.cutOff(h)
+		s.checkFabricFenced(h)
 		s.stopped(h)
 	}
 	s.after(5000, s.checkPeriodically)

@@ -17,12 +17,12 @@ var quorumDevices = []string{`<quorumd label="sim"/>`, `<arbiter host="arbiter"/
 
 // quorumDevice is a quorum disk or an arbiter. The command `vote MODE [MS]` sets its mode.
 type quorumDevice struct {
-	mode    string // lost, late, both; anything else works
-	delay   int64  // late: the age of a ring at which it gets the vote
-	holder  *ring
-	stamp   cluster.EpochStamp
-	knowers cluster.NodeIDs // nodes that have read that epoch
-	strayAt int64           // when a node without quorum last read an epoch that it had not stored
+	mode       string // lost, late, both; anything else works
+	delay      int64  // late: the age of a ring at which it gets the vote
+	holder     *ring
+	epochStamp cluster.EpochStamp
+	knowers    cluster.NodeIDs // nodes that have read that epoch
+	strayAt    int64           // when a node without quorum last read an epoch that it had not stored
 }
 
 // NewDevice makes up a schedule with a quorum device whose vote is late, lost or held by both sides.
@@ -83,7 +83,7 @@ func (s *Sim) grantVote(r *ring) bool {
 func (s *Sim) missedEpoch(r *ring) bool {
 	d := &s.quorumDevice
 	knows := func(h *host) bool { return d.knowers.Has(h.ID) }
-	missed := r.hosts[0].listed.conf.QuorumDisk != nil && d.stamp.Epoch > 0 && !slices.ContainsFunc(r.hosts, knows)
+	missed := r.hosts[0].listed.conf.QuorumDisk != nil && d.epochStamp.Epoch > 0 && !slices.ContainsFunc(r.hosts, knows)
 	for _, h := range r.hosts {
 		d.knowers = d.knowers.With(h.ID)
 	}
@@ -124,10 +124,10 @@ func (h *host) Epoch(context.Context) (cluster.EpochStamp, error) {
 	}
 	d := &h.s.quorumDevice
 	forming := h.proc != nil && h.proc.core.Manager() != nil && !h.proc.core.Manager().Quorate
-	if forming && d.stamp.Epoch > h.disk.record.Latest() {
+	if forming && d.epochStamp.Epoch > h.disk.record.Latest() {
 		d.strayAt = h.s.now
 	}
-	return d.stamp, nil
+	return d.epochStamp, nil
 }
 
 // StoreEpoch implements daemon.EpochStore.
@@ -136,8 +136,8 @@ func (h *host) StoreEpoch(_ context.Context, stamp cluster.EpochStamp) error {
 	if d.mode == "lost" {
 		return errDeviceLost
 	}
-	stored := d.stamp
-	if d.stamp = stored.Merge(stamp); stamp.Epoch > stored.Epoch {
+	stored := d.epochStamp
+	if d.epochStamp = stored.Merge(stamp); stamp.Epoch > stored.Epoch {
 		d.knowers = cluster.NodeIDs{h.ID}
 		for _, o := range h.s.hosts {
 			if o.ring != nil && o.ring == h.ring {

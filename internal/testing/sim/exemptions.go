@@ -18,7 +18,7 @@ const (
 
 var (
 	afterSplit = []check{i6FailureShown, i9Stopped, i9Ran, i10Idle, i11Lifted, i11Kept, i11Operation, i12Limits, i13Start, i13Kept, i15Paused, i15Stopped, i16Eviction,
-		i5UpdateKept, ruleNotCutOff, rulePlacement, ruleDrain, ruleOutlives, ruleCause, i21OneNode, i21Guest}
+		i5UpdateKept, ruleNotFabricFenced, rulePlacement, ruleDrain, ruleOutlives, ruleCause, i21OneNode, i21Guest}
 	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Kept, ruleMaintenance}
 )
 
@@ -61,15 +61,15 @@ var exemptions = []exemption{
 		ends:   "when the result of a later probe is ordered; after a split, when the service is whole again",
 		applies: func(s *Sim, c subject) bool {
 			r := c.other.Runs[c.service]
-			return r != nil && r.Manual && (s.askedFor(r).heard < r.Since || s.wasSplit(c.service))
+			return r != nil && r.Manual && (s.askedFor(r).answered < r.Since || s.wasSplit(c.service))
 		},
 	}, {
-		name: "false-registration", from: []check{ruleRegistered, ruleNotCutOff},
+		name: "false-registration", from: []check{ruleRegistered, ruleNotFabricFenced},
 		reason:  "An agent falsely reported that it unfenced the node, or fenced it in place of another.",
 		ends:    "when the node is unfenced or loses power",
 		applies: func(_ *Sim, c subject) bool { return c.host.deceived },
 	}, {
-		name: "ordered-before-fencing", from: []check{ruleNotCutOff},
+		name: "ordered-before-fencing", from: []check{ruleNotFabricFenced},
 		reason: "The start began before the node was cut off, or the migration did and its source is stalled.",
 		ends:   "when that operation ends",
 		applies: func(s *Sim, c subject) bool {

@@ -41,7 +41,7 @@ func (s *Sim) do(c scenario.Command) {
 		}
 		s.topology()
 	case "vote":
-		s.quorumDevice.mode, s.quorumDevice.delay = o.words[0], int64(o.number)
+		s.quorumDevice.mode, s.quorumDevice.delay = o.args[0], int64(o.number)
 		s.recount()
 	case "planned":
 		s.planned.promised = true
@@ -50,9 +50,9 @@ func (s *Sim) do(c scenario.Command) {
 	case "brief":
 		s.endsWhenWhole = true
 	case "reboots":
-		s.reboots.split, s.reboots.always = true, len(o.words) > 0
+		s.reboots.split, s.reboots.always = true, len(o.args) > 0
 	case "lingers":
-		s.planned.lingers[o.svc] = int64(o.number)
+		s.planned.stopDurations[o.svc] = int64(o.number)
 	case "deaf":
 		s.deafen(s.now + int64(o.number)*1000)
 	case "heal":
@@ -72,12 +72,12 @@ func (s *Sim) do(c scenario.Command) {
 		}
 	case "pause":
 		for _, h := range s.hosts {
-			h.pause(o.svc, cluster.Fault(o.words[1]))
+			h.pause(o.svc, cluster.Fault(o.args[1]))
 		}
 	case "guest":
-		s.setGuest(o.svc, o.words[1])
+		s.setGuest(o.svc, o.args[1])
 	case "update":
-		s.update(o.at, o.words, o.nodes)
+		s.update(o.at, o.args, o.nodes)
 	case "drain", "undrain":
 		s.request(o.at, cluster.Verb(o.verb), "", o.at.ID, false)
 	case "enable", "disable", "stop", "restart", "relocate", "migrate", "freeze", "unfreeze", "convalesce", "lock", "unlock", "maintenance-on", "maintenance-off":
@@ -89,7 +89,7 @@ func (s *Sim) do(c scenario.Command) {
 type order struct {
 	verb   string
 	nodes  []*host
-	words  []string // that are no node's name
+	args   []string // that are no node's name
 	svc    string
 	number int // the last one
 	at     *host
@@ -115,10 +115,10 @@ func (s *Sim) parse(c scenario.Command) order {
 		case w == "vm:": // of none
 		case strings.HasPrefix(w, "vm:"):
 			o.svc = s.set.full(vmOf(w))
-			o.words = append(o.words, o.svc)
+			o.args = append(o.args, o.svc)
 		default:
 			o.number, _ = strconv.Atoi(w)
-			o.words = append(o.words, w)
+			o.args = append(o.args, w)
 		}
 	}
 	return o
@@ -146,14 +146,14 @@ func (o order) happen(s *Sim, h *host) {
 			p.input(func() []local.Effect { return p.core.Expect(s.time(), o.number, "root") })
 		}
 	case "upgrade":
-		h.upgrade(strings.Join(o.words, ""))
+		h.upgrade(strings.Join(o.args, ""))
 	case "backup":
 		h.backUp()
 	case "restore":
 		h.restore()
 	case "wipe":
 		if !h.powered {
-			h.wipe(s.inForce[1])
+			h.wipe(s.activeConfigs[1])
 			s.disturb(wipe)
 		}
 	case "cut":
@@ -169,7 +169,7 @@ func (o order) happen(s *Sim, h *host) {
 	case "hang":
 		if h.corosync && h.proc != nil {
 			h.hangs = s.now + int64(o.number)
-			if !slices.Contains(o.words, "corosync") { // else cmand keeps running
+			if !slices.Contains(o.args, "corosync") { // else cmand keeps running
 				h.proc.stall(h.hangs)
 			}
 			s.topology()
@@ -185,24 +185,24 @@ func (o order) happen(s *Sim, h *host) {
 func (o order) change(s *Sim, h *host) {
 	switch o.verb {
 	case "fails":
-		s.world.Inject(o.words[0], o.svc, h.ID, simhost.Outcome(o.words[len(o.words)-1]))
+		s.world.Inject(o.args[0], o.svc, h.ID, simhost.Outcome(o.args[len(o.args)-1]))
 	case "works":
-		s.world.Inject(o.words[0], o.svc, h.ID, simhost.Works)
+		s.world.Inject(o.args[0], o.svc, h.ID, simhost.Works)
 	case "break", "repair":
-		h.setNeed(o.words[0], o.verb == "break", o.words[1:])
+		h.setNeed(o.args[0], o.verb == "break", o.args[1:])
 	case "agent":
 		device := ""
-		if len(o.words) > 1 {
-			device = o.words[1]
+		if len(o.args) > 1 {
+			device = o.args[1]
 		}
-		if h.agent[device] = simhost.Outcome(o.words[0]); o.words[0] == "works" {
+		if h.agent[device] = simhost.Outcome(o.args[0]); o.args[0] == "works" {
 			clear(h.agent)
 		}
 	case "slow":
 		h.slow = int64(o.number)
 	case "disk": // or it can be read only
 		how := simhost.Works
-		if o.words[0] == "full" {
+		if o.args[0] == "full" {
 			how = simhost.Cleanly
 		}
 		for _, what := range []string{"epoch", "stage", "store"} {
@@ -213,7 +213,7 @@ func (o order) change(s *Sim, h *host) {
 	case "stuck":
 		h.stuckUntil = s.now + int64(o.number)
 	case "gone":
-		if s.mayGo(h) {
+		if s.mayFailPermanently(h) {
 			h.cutPower()
 			h.gone = true
 		}
@@ -250,9 +250,9 @@ func (h *host) loseRing() {
 	}
 }
 
-// mayGo reports whether a host may break for good: the others have a quorum,
+// mayFailPermanently reports whether a host may break for good: the others have a quorum,
 // whichever of them cluster.conf lists, and a switch by which to fence it.
-func (s *Sim) mayGo(h *host) bool {
+func (s *Sim) mayFailPermanently(h *host) bool {
 	has, all := 0, 0
 	for _, o := range s.hosts {
 		all += s.set.votes(o.ID)

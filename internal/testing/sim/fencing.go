@@ -21,7 +21,7 @@ func (s *Sim) fenceBegun(p *process, a rgmanager.Fence) {
 		s.fail("rule", "node %d tries to fence node %d again, and not another member", a.On, a.Victim)
 	}
 	for _, f := range p.core.Manager().Status(p.h.ID).Fencing {
-		since, seen := p.condemned[f.Node]
+		since, seen := p.evictionPendingSince[f.Node]
 		if !seen || s.now-p.stalledUntil < 10_000 {
 			continue
 		}

@@ -65,9 +65,9 @@ func (s *Sim) final(quietSince int64) {
 
 // checkUpdatesKept checks that no acknowledged update is lost (I5). It forgets those that were lost
 // under an exemption.
-func (s *Sim) checkUpdatesKept(inForce string) {
+func (s *Sim) checkUpdatesKept(active string) {
 	for _, version := range slices.Sorted(maps.Keys(s.pushed)) {
-		lost := version > versionOf(inForce) || version == versionOf(inForce) && s.pushed[version] != inForce
+		lost := version > versionOf(active) || version == versionOf(active) && s.pushed[version] != active
 		if s.violated(i5UpdateKept, subject{}, lost) {
 			s.fail("I5", "an update to version %d was acknowledged, and is lost", version)
 		}

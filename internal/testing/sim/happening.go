@@ -143,8 +143,8 @@ func (h happening) power(number int) []string {
 	return nil
 }
 
-// machines are faults of what carries machines, and what is done behind the cluster's back.
-func (h happening) machines(number int) []string {
+// vmFaults are faults of what carries machines, and what is done behind the cluster's back.
+func (h happening) vmFaults(number int) []string {
 	r, n, svc, soon := h.r, h.n, h.svc, h.soon
 	switch number {
 	case 15, 16:

@@ -106,12 +106,15 @@ func (s *Sim) sampleFaults() {
 }
 
 // noteFaults records the faults that a host and its guests have now. Storage counts only if a guest suffers from it.
+// The absence of a cmand that has left on purpose is not a fault.
 func (s *Sim) noteFaults(h *host) {
 	p := h.proc
-	absent := p == nil || p.stalledUntil > s.now || h.hangs > s.now || h.ring == nil || h.ring.torn
+	absent := p == nil || p.stalledUntil > s.now || h.ring == nil || h.ring.torn
 	// corosync grants quorum to a minority if expected_votes is too low, and cmand does not accept that.
 	minority := !absent && s.set.expected > 0 && !h.listed.conf.HasNodeMajority(h.ring.ids())
-	fault := absent || !p.quorate || minority || h.cut || h.Muted() || h.slow > 0
+	lacksQuorum := absent || !p.quorate || minority
+	impaired := h.hangs > s.now || h.cut || h.Muted() || h.slow > 0
+	fault := impaired || lacksQuorum && !h.hasLeft()
 	for _, o := range s.hosts {
 		met := meeting{o.ID, h.ID, o.Boots}
 		if o.ring != nil && o.ring == h.ring {

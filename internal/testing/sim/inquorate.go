@@ -46,16 +46,16 @@ func (s *Sim) checkStopsBegun(h *host) {
 		stops := func(o *op) bool { a, ok := o.task.Action.(rgmanager.Stop); return ok && a.Service == name } // on a node that is leaving
 		r := h.Runs[name]
 		due := r.Since < lost && m.MayRunOn(name).Has(h.ID)
-		told := slices.ContainsFunc(p.tasks, stops) || s.askedFor(r).stop >= lost
-		if due && s.violated(i3StopBegun, subject{run: r}, !told) {
+		reported := slices.ContainsFunc(p.tasks, stops) || s.askedFor(r).stop >= lost
+		if due && s.violated(i3StopBegun, subject{run: r}, !reported) {
 			s.fail("I3", "node %d is not told to stop %s, %d ms after the quorum was lost", h.ID, name, s.now-lost)
 		}
 	}
 }
 
-// cutOff holds a host that was cut off from its storage, and whose cmand is back,
+// checkFabricFenced holds a host that was cut off from its storage, and whose cmand is back,
 // to having ended what it ran.
-func (s *Sim) cutOff(h *host) {
+func (s *Sim) checkFabricFenced(h *host) {
 	p := h.proc
 	if !h.cut || p == nil || !p.core.InStep() || !p.hasQuorum() || !p.core.Manager().FabricFenced(h.ID) {
 		h.cutKnown = s.now

@@ -216,7 +216,7 @@ func (s *Sim) form() {
 		c := &change{ring: r, quorate: r.quorate, from: map[cluster.NodeID]*ring{}}
 		for _, h := range hosts {
 			c.from[h.ID], h.ring, h.ringSeq = h.ring, r, r.id.Seq
-			h.tellStandIn()
+			h.notifyStandIn()
 			if h.proc != nil {
 				c.members = append(c.members, h.proc.member())
 			}

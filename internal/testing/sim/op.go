@@ -56,7 +56,7 @@ func (p *process) begin(t *local.Task) {
 		if !a.Hard {
 			s.taskBegun(p, a.Service, "stop")
 			s.checkStopOrder(p, a)
-			d = between(h.rng, 100, 4000) + s.planned.lingers[a.Service]
+			d = between(h.rng, 100, 4000) + s.planned.stopDurations[a.Service]
 		} else {
 			s.checkDestroyed(h, a.Service, "its node is told to")
 		}
@@ -212,9 +212,9 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 }
 
 // write changes what is on the disk; where that needs room, it fails as it was told.
-func (h *host) write(what string, room bool, work func()) rgmanager.Done {
+func (h *host) write(what string, fits bool, work func()) rgmanager.Done {
 	how := h.How(what, "")
-	if !room {
+	if !fits {
 		how = simhost.Works
 	}
 	if err := how.Do(work); err != nil {

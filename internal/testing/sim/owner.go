@@ -27,14 +27,14 @@ func (s *Sim) checkStorageAccess(h *host, name string) {
 	if slices.Contains(s.set.fencing, "fabric") && s.violated(ruleRegistered, about, !h.registered) {
 		s.fail("unfence", "machine %s begins on node %d, which is not registered with its storage", name, h.ID)
 	}
-	if h.cutOffByOwnQuorum() && s.violated(ruleNotCutOff, about, true) {
+	if h.fabricFencedByOwnQuorum() && s.violated(ruleNotFabricFenced, about, true) {
 		s.fail("unfence", "machine %s begins on node %d, which node %d has cut off from its storage", name, h.ID, h.cutBy.h.ID)
 	}
 }
 
-// cutOffByOwnQuorum reports whether a host is in the ring of the quorum that has cut it off from
+// fabricFencedByOwnQuorum reports whether a host is in the ring of the quorum that has cut it off from
 // its storage, so that the cluster knows of it.
-func (h *host) cutOffByOwnQuorum() bool {
+func (h *host) fabricFencedByOwnQuorum() bool {
 	by := h.cutBy
 	if !h.cut || by == nil || h.proc == nil {
 		return false

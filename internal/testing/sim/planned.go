@@ -57,13 +57,13 @@ func NewPlanned(seed uint64) *Schedule {
 
 // plannedStops is the state of I17: a planned stop destroys no guest.
 type plannedStops struct {
-	promised bool             // the command `planned` says that the schedule has no faults
-	lingers  map[string]int64 // by service: the time that a graceful stop takes
+	promised      bool             // the command `planned` says that the schedule has no faults
+	stopDurations map[string]int64 // by service: the time that a graceful stop takes
 }
 
 // slowness is how long a stop may take longer than usual, including its wait for a slot.
 func (p plannedStops) slowness() (ms int64) {
-	for _, d := range p.lingers {
+	for _, d := range p.stopDurations {
 		ms += d
 	}
 	return ms

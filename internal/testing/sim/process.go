@@ -32,25 +32,25 @@ type process struct {
 	cut          bool                    // and its host's power with it
 	dead         bool
 
-	joined      bool     // the ring has ordered its join, or will
-	members     []member // of the view before
-	quorate     bool     // of that view
-	quorateAt   int64    // since then
-	viewAt      int64    // when that was
-	hadQuorum   bool     // and a manager, before
-	ring        cluster.RingID
-	lives       int                      // of the members, in one number
-	dissolvedAt int64                    // when its manager last lost its quorum
-	formed      bool                     // the manager has formed with that view
-	manager     *rgmanager.Manager       // that the checks have seen
-	applied     uint64                   // events that it had seen
-	version     int                      // of cluster.conf in force
-	condemned   map[cluster.NodeID]int64 // since when, by its manager
-	locked      bool                     // by an administrator, as it knew last
-	shown       map[string]string
-	audible     audibleVictim
-	released    bool               // its manager has allowed it to leave
-	health      cluster.NodeHealth // as published last
+	joined               bool     // the ring has ordered its join, or will
+	members              []member // of the view before
+	quorate              bool     // of that view
+	quorateAt            int64    // since then
+	viewAt               int64    // when that was
+	hadQuorum            bool     // and a manager, before
+	ring                 cluster.RingID
+	lives                int                      // of the members, in one number
+	dissolvedAt          int64                    // when its manager last lost its quorum
+	formed               bool                     // the manager has formed with that view
+	manager              *rgmanager.Manager       // that the checks have seen
+	applied              uint64                   // events that it had seen
+	version              int                      // of cluster.conf in force
+	evictionPendingSince map[cluster.NodeID]int64 // since when, by its manager
+	locked               bool                     // by an administrator, as it knew last
+	shown                map[string]string
+	audible              audibleVictim
+	released             bool               // its manager has allowed it to leave
+	health               cluster.NodeHealth // as published last
 
 	tasks []*op               // under way, in the order of their beginning
 	asked map[string]*request // by id
@@ -71,7 +71,7 @@ func (h *host) spawn() {
 	h.standIn = nil
 	h.disk.record.BootID, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
-	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, condemned: map[cluster.NodeID]int64{}}
+	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, evictionPendingSince: map[cluster.NodeID]int64{}}
 	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
 	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent = h.disk.intent
@@ -119,7 +119,7 @@ func (h *host) refuse(why string) {
 func (s *Sim) mend() {
 	for _, h := range s.hosts {
 		p := s.inStep()
-		if p != nil && h.powered && s.keptOut(p, h.ID) { // its administrator follows the log's advice
+		if p != nil && h.powered && s.excluded(p, h.ID) { // its administrator follows the log's advice
 			h.cutPower()
 			h.on()
 		}

@@ -79,8 +79,8 @@ func (s *Sim) unsettled() bool {
 	})
 }
 
-// suffered reports whether a VM could not work on a host at some time in the last minute.
-func (h *host) suffered(name string) bool {
+// hadProblem reports whether a VM could not work on a host at some time in the last minute.
+func (h *host) hadProblem(name string) bool {
 	o, known := h.outages[name]
 	return known && o.until > h.s.now-healthy
 }
@@ -108,7 +108,7 @@ func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 	for _, name := range victim.Names() {
 		switch {
 		case !isVM(name) || p.core.Conf().Service(name) == nil || s.exempt(i16EvictedVM, subject{service: name}):
-		case victim.suffered(name):
+		case victim.hadProblem(name):
 			s.checkRemedy(victim, name)
 		case s.violated(i16EvictedGuest, subject{host: victim, manager: p.core.Manager(), service: name}, true):
 			s.fail("I16", "node %d is evicted while %s works there", a.Victim, name)
@@ -118,5 +118,5 @@ func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 
 // delayed reports whether a stopped VM may wait for its storage or for the end of a crash loop delay.
 func (s *Sim) delayed(m *rgmanager.Manager, name string) bool {
-	return m.Services[name].Backoff.Crashes > 1 || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
+	return m.Services[name].Backoff.Crashes > 1 || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.hadProblem(name) })
 }

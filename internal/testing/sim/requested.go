@@ -14,7 +14,7 @@ type requestedState struct {
 	byID    map[string]*request
 	ordered []*request // in the order in which they were first delivered
 
-	heldBack   map[string]bool            // services that were down when a freeze or the lock ended; until their next start
+	heldBack   map[string]bool            // services that were down when a freeze or the lock ended; until they start or a node joins
 	leftBehind map[string]cluster.NodeIDs // by service: the nodes that announced a shutdown while they ran it
 	lastRun    map[string]cluster.NodeID  // by service: where it began to run last
 	runs       map[location]period        // the latest run of a service on a node
@@ -90,6 +90,9 @@ func (s *Sim) noteOrdered(ev rgmanager.Event) {
 			}
 		}
 	}
+	if _, joined := ev.(rgmanager.Probed); joined { // a node reports its services, and all starts are considered
+		clear(state.heldBack)
+	}
 	w := state.byID[rgmanager.RequestID(ev)]
 	if w == nil || w.position > 0 {
 		return
@@ -111,9 +114,11 @@ func (s *Sim) noteOrdered(ev rgmanager.Event) {
 	}
 }
 
-// noteHeldBack follows the end of a freeze or of the lock. As in RHCS, that alone starts no stopped service.
+// noteHeldBack follows the end of a freeze or of the lock. In RHCS, neither is an event that starts a stopped
+// service (docs/dev/rhcs/rgmanager.md, "Events and what they trigger"), and clusvcadm(8) says the same under -U
+// and -u. A VM is not held back, because its start is retried (docs/differences.md, "Services and VMs").
 func (s *Sim) noteHeldBack(service string) {
-	s.requests.heldBack[service] = len(s.runsOn(service)) == 0
+	s.requests.heldBack[service] = !isVM(service) && len(s.runsOn(service)) == 0
 }
 
 // noteReply follows the reply to a request.

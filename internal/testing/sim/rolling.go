@@ -93,7 +93,7 @@ type rolling struct {
 func (o order) patch(h *host) {
 	switch o.verb {
 	case "hook":
-		h.hook = o.words[0]
+		h.hook = o.args[0]
 	case "boots":
 		h.bootTakes = int64(o.number)
 	}
@@ -103,8 +103,8 @@ func (o order) patch(h *host) {
 func (s *Sim) roll(o order) {
 	switch o.verb {
 	case "reboot", "cancel-reboot":
-		r := rgmanager.RebootRequest{All: slices.Contains(o.words, "all"), Cancel: o.verb == "cancel-reboot", Options: rebootOptions}
-		r.Options.StopVMs, r.Options.IfNeeded = slices.Contains(o.words, "stop-vms"), slices.Contains(o.words, "if-needed")
+		r := rgmanager.RebootRequest{All: slices.Contains(o.args, "all"), Cancel: o.verb == "cancel-reboot", Options: rebootOptions}
+		r.Options.StopVMs, r.Options.IfNeeded = slices.Contains(o.args, "stop-vms"), slices.Contains(o.args, "if-needed")
 		for _, h := range o.nodes {
 			r.Nodes = append(r.Nodes, h.ID)
 		}
@@ -134,7 +134,7 @@ func (p *process) rebootTaskBegun(a rgmanager.RebootTask) int64 {
 	h, s := p.h, p.h.s
 	switch a.Step {
 	case cluster.RebootRebooting:
-		s.checkMayGo(p, a)
+		s.checkRebootSafe(p, a)
 	case cluster.RebootUpgrading:
 		if h.hooksEnd[a.Run] == 0 {
 			h.hooksEnd[a.Run] = s.now + between(h.rng, 100, 30_000)
@@ -178,8 +178,8 @@ func (h *host) bootAfterReboot() {
 	h.s.after(h.bootTakes, h.boot)
 }
 
-// checkMayGo is I21 at the moment when a node is told to reboot.
-func (s *Sim) checkMayGo(p *process, a rgmanager.RebootTask) {
+// checkRebootSafe is I21 at the moment when a node is told to reboot.
+func (s *Sim) checkRebootSafe(p *process, a rgmanager.RebootTask) {
 	h, m := p.h, p.core.Manager()
 	var staying cluster.NodeIDs
 	for _, o := range s.hosts {

@@ -84,7 +84,7 @@ func (g generator) next() []string {
 		h.after = fmt.Sprintf(" after %d", 1+g.r.IntN(25))
 	}
 	number := g.r.IntN(56)
-	for _, kind := range []func(int) []string{h.hosts, h.network, h.power, h.machines, h.administrators} {
+	for _, kind := range []func(int) []string{h.hosts, h.network, h.power, h.vmFaults, h.administrators} {
 		if lines := kind(number); lines != nil {
 			return lines
 		}

@@ -45,5 +45,5 @@ func (s services) Check(ctx context.Context, text, name string) (cluster.Health,
 	return health, err
 }
 
-// asMachines writes cluster.conf's services as machines, which settings.full undoes.
-var asMachines = strings.NewReplacer("<service ", "<vm ", `depend="service:`, `depend="vm:`)
+// asVMs writes cluster.conf's services as machines, which settings.full undoes.
+var asVMs = strings.NewReplacer("<service ", "<vm ", `depend="service:`, `depend="vm:`)

@@ -206,7 +206,7 @@ func readSettings(text string) (settings, error) {
 			set.device = device
 		}
 	}
-	text = asMachines.Replace(text)
+	text = asVMs.Replace(text)
 	if !c.TwoNode {
 		set.expected = c.ExpectedVotes
 	}

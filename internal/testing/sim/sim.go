@@ -134,7 +134,7 @@ func build(set settings, seed uint64) *Sim {
 		s.hosts[i%len(s.hosts)].Defined[set.full(svc)] = true
 		s.hosts[(i+1)%len(s.hosts)].Defined[set.full(svc)] = true
 	}
-	s.inForce[set.version] = set.text()
+	s.activeConfigs[set.version] = set.text()
 	return s
 }
 
@@ -250,7 +250,7 @@ func (s *Sim) heal() {
 // with that the cluster looks again at what is stopped.
 func (s *Sim) recoverServices() {
 	s.trace(0, "---- settling")
-	clear(s.planned.lingers) // a stop that begins now must end before the final check
+	clear(s.planned.stopDurations) // a stop that begins now must end before the final check
 	for _, h := range s.hosts {
 		if h.proc == nil && s.settings(s.listed()[0].disk.conf).nodes.Has(h.ID) {
 			h.on()

@@ -25,14 +25,14 @@ func TestKept(t *testing.T) {
 			if err := read(t, file).Run(func(_ int64, node cluster.NodeID, what string) { fmt.Fprintln(&trace, node, what) }); err != nil {
 				t.Error(err)
 			}
-			told := trace.String()
+			reported := trace.String()
 			text, _ := os.ReadFile(file)
 			for line := range strings.Lines(string(text)) {
 				line = strings.TrimSpace(line)
-				if want, ok := strings.CutPrefix(line, "# wants: "); ok && !strings.Contains(told, want) {
+				if want, ok := strings.CutPrefix(line, "# wants: "); ok && !strings.Contains(reported, want) {
 					t.Errorf("it never happens: %s", want)
 				}
-				if never, ok := strings.CutPrefix(line, "# never: "); ok && strings.Contains(told, never) {
+				if never, ok := strings.CutPrefix(line, "# never: "); ok && strings.Contains(reported, never) {
 					t.Errorf("it happens: %s", never)
 				}
 			}

@@ -45,7 +45,7 @@ var errSilent = errors.New("the switch does not answer")
 func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([]cluster.Attempt, error) {
 	device, victim := h.s.device(a), h.s.host(a.Victim)
 	tried := []cluster.Attempt{{Method: device, Device: device}}
-	err := h.cutOff(device, victim, a)
+	err := h.fabricFence(device, victim, a)
 	switch {
 	case err != nil:
 		tried[0].Error = err.Error()
@@ -55,7 +55,7 @@ func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fenc
 	return tried, err
 }
 
-func (h powerSwitch) cutOff(device string, victim *host, a rgmanager.Fence) error {
+func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence) error {
 	if !victim.gone {
 		h.s.fences = append(h.s.fences, h.s.now)
 	}
@@ -134,17 +134,17 @@ func (h *host) belied(by *host) {
 		at := h.s.now
 		h.lied, h.liedAt, h.apart = by, at, h.apart || h.ring == nil || h.ring != by.ring || h.ring.torn
 		wait := 2*h.s.settings(by.disk.conf).conf.RingTimeout().Milliseconds() + lieTime
-		var look func()
-		look = func() {
+		var check func()
+		check = func() {
 			switch {
 			case h.liedAt != at || h.apart:
 			case h.ring == nil || h.ring.torn: // nobody sees who is there
-				h.s.after(wait, look)
+				h.s.after(wait, check)
 			default:
 				h.lied = nil // it was seen through
 			}
 		}
-		h.s.after(wait, look)
+		h.s.after(wait, check)
 	}
 }
 

@@ -8,15 +8,15 @@ import (
 
 // asks are what the cluster has asked for about one life of a machine.
 type asks struct {
-	looks map[rgmanager.Op]int64 // when its host was told to look for it
-	heard int64                  // when it last was, and the cluster has heard the answer
-	stop  int64                  // when its host was last told to stop it
+	queried  map[rgmanager.Op]int64 // when its host was told to look for it
+	answered int64                  // when it last was, and the cluster has heard the answer
+	stop     int64                  // when its host was last told to stop it
 }
 
 func (c *checks) askedFor(r *simhost.Run) *asks {
 	a := c.asks[r]
 	if a == nil {
-		a = &asks{looks: map[rgmanager.Op]int64{}}
+		a = &asks{queried: map[rgmanager.Op]int64{}}
 		c.asks[r] = a
 	}
 	return a
@@ -118,7 +118,7 @@ func (s *Sim) taskEnded(o *op, end rgmanager.Event) {
 	}
 	for i, q := range o.task.Action.(rgmanager.Find).Services {
 		if m := o.p.h.Runs[q.Service]; m != nil && f.Services[i].Error == "" {
-			s.askedFor(m).looks[q.Op] = o.at
+			s.askedFor(m).queried[q.Op] = o.at
 		}
 	}
 }
@@ -127,8 +127,8 @@ func (s *Sim) taskEnded(o *op, end rgmanager.Event) {
 func (s *Sim) servicesFound(f rgmanager.Found) {
 	for _, seen := range f.Services {
 		for _, m := range s.host(f.Node).Runs {
-			if at, ok := s.askedFor(m).looks[seen.Op]; ok {
-				s.askedFor(m).heard = at
+			if at, ok := s.askedFor(m).queried[seen.Op]; ok {
+				s.askedFor(m).answered = at
 			}
 		}
 	}

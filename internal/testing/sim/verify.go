@@ -8,13 +8,13 @@ import (
 )
 
 // Reaches implements daemon.Network.
-func (h *host) Reaches(_ context.Context, id cluster.NodeID) (inRing, heard bool, err error) {
+func (h *host) Reaches(_ context.Context, id cluster.NodeID) (inRing, received bool, err error) {
 	o := h.s.host(id)
 	return o.ring != nil && o.ring == h.ring, h.reaches(o), nil
 }
 
 // ReachedRecently implements daemon.Network.
-func (h *host) ReachedRecently(ctx context.Context, id cluster.NodeID) (inRing, heard bool, err error) {
+func (h *host) ReachedRecently(ctx context.Context, id cluster.NodeID) (inRing, received bool, err error) {
 	return h.Reaches(ctx, id)
 }
 
