@@ -5,18 +5,17 @@ import (
 	"strings"
 )
 
-// Article is the cluster.conf of the article that the lab plays, for two
-// hosts: power switches that answer IPMI in place of its blade centre, times
-// that suit a test, and its <rm> section as a comment until the machines are
-// there.
+// Article is the two-host cluster.conf of the article that the lab reproduces. IPMI fence
+// devices replace the article's blade center, and the timeouts are adapted to tests. The <rm>
+// section is commented out until the VMs exist.
 type Article struct {
 	Version  int
-	Services bool   // the <rm> section counts
-	Password string // of host2's power switch; empty: the right one
+	Services bool   // enables the <rm> section
+	Password string // of host2's fence device; empty means the correct password
 }
 
-// Text is the file. The first host has the delay that decides a race of two
-// nodes that fence each other: it survives.
+// Text returns the contents of cluster.conf. The first host has the fence delay, so it
+// survives a fence race.
 func (a Article) Text(hosts []*Host) string {
 	var nodes, devices strings.Builder
 	for _, h := range hosts {
@@ -63,9 +62,9 @@ func (a Article) Text(hosts []*Host) string {
 `, a.Version, nodes.String(), cman, devices.String(), begin, services(hosts), end)
 }
 
-// services is the article's <rm> section: each machine has a home, which binds
-// it only while that host is up. autostart is off, so that the administrator's
-// first clusvcadm -e is what starts them.
+// services returns the article's <rm> section. Each VM has a preferred host, and runs
+// elsewhere only while that host is down. autostart is off, so the administrator's first
+// clusvcadm -e starts the VMs.
 func services(hosts []*Host) string {
 	var domains, vms strings.Builder
 	for _, h := range hosts {

@@ -10,14 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SharedDir is one directory on all hosts, for disk images. libvirt sees a local file system there.
+// SharedDir is a directory for disk images that all hosts share. libvirt sees it as a local
+// file system.
 const SharedDir = "/srv/images"
 
 const sharedImages = rackDir + "/images"
 
-// runHost is process 1 of a host: it builds the host's file tree below dir, moves
-// into it, reports that on standard output and then only reaps. Its death is a
-// power cut: the kernel kills every process of the host with it.
+// runHost is process 1 of a host. It builds the host's file tree under dir, makes it the root,
+// and reports that on standard output. Then it only reaps orphans. Killing it simulates a
+// power cut, because the kernel then kills every process of the host.
 func runHost(dir, logs string) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("cannot keep mounts private: %v", err)
@@ -42,10 +43,9 @@ func runHost(dir, logs string) error {
 	return reap()
 }
 
-// mountTree lays the host's disk, dir/upper, over the machine's own root, so
-// that every program is there under its usual path and every change is private.
-// What a boot empties is a fresh tmpfs. /dev has no kvm: guests run on TCG
-// wherever the lab does, unless a test adds the device.
+// mountTree overlays the host's disk, dir/upper, on the test machine's root. Every program
+// thus has its usual path, and every change is private. Directories that a boot empties get a
+// fresh tmpfs. /dev has no kvm, so guests always run on TCG unless a test adds the device.
 func mountTree(dir, root, logs string) error {
 	layers := fmt.Sprintf("lowerdir=%s:/,upperdir=%s/upper,workdir=%s/work", filepath.Join(rackDir, "bin"), dir, dir)
 	const inert = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
@@ -88,7 +88,7 @@ func makeDevices(dev string) error {
 		if err := unix.Mknod(path, unix.S_IFCHR, int(unix.Mkdev(number[0], number[1]))); err != nil {
 			return fmt.Errorf("cannot make device %s: %v", path, err)
 		}
-		if err := os.Chmod(path, 0o666); err != nil { // past the umask
+		if err := os.Chmod(path, 0o666); err != nil { // override the umask
 			return err
 		}
 	}
@@ -102,7 +102,7 @@ func makeDevices(dev string) error {
 	return nil
 }
 
-// enterTree makes root the root and drops all that was mounted before.
+// enterTree makes root the root directory and detaches all earlier mounts.
 func enterTree(root string) error {
 	if err := os.Chdir(root); err != nil {
 		return err
@@ -116,7 +116,7 @@ func enterTree(root string) error {
 	return os.Chdir("/")
 }
 
-// reap collects the host's orphans, for ever.
+// reap reaps the host's orphaned processes in an endless loop.
 func reap() error {
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, unix.SIGCHLD)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// status is what clustat -x says.
+// status is the parsed output of clustat -x.
 type status struct {
 	Quorum struct {
 		Quorate int `xml:"quorate,attr"`
@@ -28,7 +28,7 @@ type status struct {
 	} `xml:"groups>group"`
 }
 
-// clustat asks the host's daemon; nil while it does not answer.
+// clustat returns the status from the host's daemon, or nil if the daemon does not respond.
 func clustat(t testing.TB, h *Host) *status {
 	t.Helper()
 	out := try(t, h, "clustat", "-x")
@@ -78,9 +78,9 @@ func (st *status) restarts(name string) int {
 	return -1
 }
 
-// awaitMembers waits until each of hosts sees exactly them online, quorate, and
-// with their daemons up where there are services: without any, clustat does not
-// ask about daemons (docs/dev/rhcs/clustat.md, "Worked examples", 9).
+// awaitMembers waits until each of hosts is quorate and sees exactly those hosts online. If
+// there are services, the daemons must be up too. Without services, clustat does not query the
+// daemons (docs/dev/rhcs/clustat.md, "Worked examples", 9).
 func (s *story) awaitMembers(t testing.TB, limit time.Duration, hosts ...*Host) {
 	t.Helper()
 	for _, at := range hosts {
@@ -110,7 +110,7 @@ func (s *story) awaitMembers(t testing.TB, limit time.Duration, hosts ...*Host) 
 	}
 }
 
-// awaitService waits until all of at see the service so.
+// awaitService waits until every host in at reports the service in the given state.
 func awaitService(t *testing.T, limit time.Duration, name, want string, at ...*Host) {
 	t.Helper()
 	for _, h := range at {
@@ -139,7 +139,7 @@ func (s *story) runs(t *testing.T, guest string) string {
 	return strings.Join(at, " and ")
 }
 
-// checkNeverTwice holds all that the guest ever said against the one promise.
+// checkNeverTwice checks the guest's whole console output for a run on two hosts at once.
 func checkNeverTwice(t *testing.T, guest string, w *Watch) {
 	t.Helper()
 	seen, err := w.Seen()

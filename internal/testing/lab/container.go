@@ -10,9 +10,9 @@ import (
 	"syscall"
 )
 
-// containerUp boots host $1, whose disk is the image $2 below what it wrote itself, in the
-// folder $3, as a container of the name $4: with a cgroup of its own, for systemd
-// manages what it finds there.
+// containerUp boots host $1 as a container. Its root is an overlay on the image $2, and its
+// writes go to the directory $3. It gets its own cgroup, named $4, because systemd manages
+// everything in its cgroup.
 const containerUp = `set -e
 mkdir -p "$3"/{image,upper,work,root}
 mount -o loop,ro,noload "$2" "$3/image"
@@ -28,8 +28,8 @@ while code=0
 do :; done
 `
 
-// containerDown kills all processes of the container, and removes what containerUp made
-// but for what the host wrote.
+// containerDown kills all processes of the container and undoes containerUp. The files that
+// the host wrote are kept.
 const containerDown = `for c in /sys/fs/cgroup{,/systemd,/unified}/"$4"; do
 	while [ -e "$c" ]; do
 		find "$c" -name cgroup.procs -exec cat {} + | xargs -r kill -KILL
@@ -40,8 +40,8 @@ umount "$3/root" "$3/image"
 ip netns del "$1"
 `
 
-// startContainer lays the cables and boots the host's disk under systemd-nspawn, in the
-// place of process 1.
+// startContainer creates the network links and boots the host's disk under systemd-nspawn,
+// which replaces the lab's process 1.
 func (h *Host) startContainer(ctx context.Context) error {
 	h.unplug()
 	cables := fmt.Sprintf("netns add %s\n", h.Name)

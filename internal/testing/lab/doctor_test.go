@@ -26,7 +26,7 @@ func examine(t *testing.T, h *Host, nodes, exit int, options ...string) (found [
 	return answer.Findings, out.Stdout
 }
 
-// expect wants findings that have these texts and commands as a part.
+// expect checks that the findings contain the given texts and commands.
 func expect(t *testing.T, found []finding, text string, wants []finding) {
 	t.Helper()
 	for _, want := range wants {

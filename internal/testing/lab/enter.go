@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	rackMark = "FANGNETZ_LAB" // in the environment: which part of the rack the process is
+	rackMark = "FANGNETZ_LAB" // environment variable that holds the process's role in the rack
 	partInit = "init"         // process 1
 	partLab  = "lab"          // the program itself
 	hostArg0 = "fangnetz-host"
 	rackDir  = "/run/lab" // the hosts' disks, on the rack's own /run
 )
 
-// Enter puts the calling program into a rack: process, mount, network, IPC and
-// host name spaces of its own. It must be the first call of main or TestMain.
-// In the process that the user started it runs the program once more inside the
-// rack, under a process 1, and exits with its status; in that run it returns.
+// Enter moves the calling program into a rack: a private set of PID, mount, network, IPC and
+// UTS namespaces. It must be the first call of main or TestMain. In the original process,
+// Enter re-executes the program inside the rack, under a process 1, and exits with its status.
+// In the re-executed program, Enter returns.
 //
-// So the kernel tidies up: when the program ends, however it ends, every
-// process of the rack is killed and its mounts, links and address spaces go
-// with the last one. Two racks never meet.
+// The kernel does the cleanup. However the program exits, every process of the rack is killed,
+// and its mounts, links and namespaces disappear with the last one. Racks are isolated from
+// each other.
 func Enter() {
 	var status int
 	var err error
@@ -53,12 +53,12 @@ func Enter() {
 	os.Exit(status)
 }
 
-// again runs this program as that part of the rack, passes signals on to it,
-// and returns its exit status. Meanwhile it reaps whatever is orphaned: what
-// ran in a host when the command that brought it there was killed falls to the
-// rack's process 1, and no host is dead before its last process is reaped.
+// again re-executes this program in the given role, forwards signals to it, and returns its
+// exit status. Meanwhile it reaps orphans. The rack's process 1 inherits a host's process if
+// the command that started it is killed, and a host is not dead until its last process is
+// reaped.
 func again(part string, cloneflags uintptr) (int, error) {
-	// The new process dies with the thread that started it, so keep this one.
+	// The child is killed when the thread that started it exits, so keep this thread.
 	runtime.LockOSThread()
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, unix.SIGINT, unix.SIGTERM, unix.SIGQUIT)
@@ -90,15 +90,15 @@ func again(part string, cloneflags uintptr) (int, error) {
 	}
 }
 
-// withoutMark is env without the mark of a rack.
+// withoutMark returns env without the rackMark variable.
 func withoutMark(env []string) []string {
 	return slices.DeleteFunc(env, func(s string) bool { return strings.HasPrefix(s, rackMark+"=") })
 }
 
-// isolateMounts makes the rack's mounts its own: nothing done here reaches the
-// machine, and nothing that runs on the machine is seen through /proc or /run.
+// isolateMounts makes the rack's mounts private. No mount propagates to the test machine, and
+// that machine's processes are not visible through /proc or /run.
 func isolateMounts() error {
-	const cgroups = "/sys/fs/cgroup" // containers need the machine's
+	const cgroups = "/sys/fs/cgroup" // containers need the test machine's cgroups
 	tree, err := unix.OpenTree(unix.AT_FDCWD, cgroups, unix.OPEN_TREE_CLONE|unix.AT_RECURSIVE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
 		return fmt.Errorf("cannot keep %s: %v", cgroups, err)

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// exportService has a file system that is exported by NFS. The table of exports is
-// made by the real exportfs. Two things are stand-ins, for not every kernel has an NFS
-// server: the file that says how many threads it has, and a server in user space,
-// nfs-ganesha, which serves the same folder.
+// exportService exports a file system over NFS. The real exportfs maintains the export table.
+// Not every kernel has an NFS server, so two parts are substitutes: the file with the server's
+// thread count, and the server itself. The user-space server nfs-ganesha serves the same
+// directory.
 const exportService = `<service name="nfs" autostart="0" recovery="relocate">
   <fs name="nfs" device="/dev/mapper/nfs" mountpoint="/srv/nfs" fstype="ext4" force_unmount="1">
     <nfsexport name="nfs">
@@ -40,8 +40,8 @@ status) runs ;;
 esac
 `
 
-// exports has clients read a file through the service's address, on one host and then
-// on the other.
+// exports checks that clients can read a file through the service's address, first on one host
+// and then on the other.
 func (s *story) exports(t *testing.T) {
 	for _, h := range s.Hosts {
 		shell(t, h, "mount -t tmpfs nfsd /proc/fs/nfsd && echo 8 >/proc/fs/nfsd/threads")
@@ -63,7 +63,8 @@ func (s *story) exports(t *testing.T) {
 	s.exported(t, nil)
 }
 
-// exported wants the folder to be exported by one host alone, and clients to read it.
+// exported checks that only the given host exports the directory, and that clients can read
+// it.
 func (s *story) exported(t *testing.T, by *Host) {
 	t.Helper()
 	for _, h := range s.Hosts {
@@ -83,7 +84,7 @@ func (s *story) exported(t *testing.T, by *Host) {
 	})
 }
 
-// neighbour is the hardware address that the rack's kernel has for a client's requests.
+// neighbour returns the MAC address of ip in the rack's neighbor table, which clients use.
 func neighbour(t *testing.T, ip string) string {
 	t.Helper()
 	table, err := os.ReadFile("/proc/net/arp")

@@ -57,8 +57,7 @@ func (s *story) recoverHost(t *testing.T) {
 	s.checkNeverTwice(t, "vm2")
 }
 
-// confirmedOff is when host2's power switch first told a fence agent that the
-// host is off.
+// confirmedOff returns when host2's BMC first reported to a fence agent that the host is off.
 func (s *story) confirmedOff(t *testing.T, since time.Time) time.Time {
 	t.Helper()
 	for _, e := range s.PowerEvents(since) {

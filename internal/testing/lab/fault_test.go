@@ -105,8 +105,8 @@ func (s *story) diskFull(t *testing.T) {
 	s.awaitStable(t)
 }
 
-// awaitStable waits until each machine is at home, and asserts that none has run
-// twice.
+// awaitStable waits until each VM runs on its preferred host, and checks that none has run on
+// two hosts at once.
 func (s *story) awaitStable(t *testing.T) {
 	t.Helper()
 	s.awaitMembers(t, 90*time.Second, s.Hosts...)

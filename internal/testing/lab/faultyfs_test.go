@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// storageMode is how a share answers one host.
+// storageMode is the fault that a share injects for one host.
 type storageMode string
 
 const (
@@ -71,7 +71,7 @@ func serveShare(name, host string) error {
 	}
 	go server.Serve()
 	if err := server.WaitMount(); err != nil && !os.IsNotExist(err) {
-		fmt.Fprintln(os.Stderr, err) // its test access meets the current mode
+		fmt.Fprintln(os.Stderr, err) // the mount's test access is subject to the current mode
 	}
 	fmt.Println("up")
 	server.Wait()

@@ -23,7 +23,7 @@ type rig struct {
 	devices func(h *Host) string // <fencedevice> lines of the host's own
 }
 
-// text is cluster.conf in that version.
+// text returns cluster.conf with the given version.
 func (r *rig) text(version int) string {
 	var nodes, devices strings.Builder
 	for _, h := range r.Hosts {
@@ -52,8 +52,7 @@ func ipmi(name, address, attributes string) string {
 		name, address, PowerUser, PowerPassword, attributes)
 }
 
-// form starts the cluster and its machines. From then on none may run on two
-// hosts at a time.
+// form starts the cluster and its VMs. From then on, no VM may run on two hosts at once.
 func (r *rig) form(t *testing.T, homes ...*Host) {
 	t.Helper()
 	r.homes, r.version = homes, 1
@@ -85,10 +84,10 @@ func (r *rig) form(t *testing.T, homes ...*Host) {
 	}
 }
 
-// homeVM is the guest whose home is the host.
+// homeVM is the guest that prefers the host.
 func homeVM(h *Host) string { return fmt.Sprintf("vm%d", h.number) }
 
-// newRig makes hosts for a test of fencing.
+// newRig creates the hosts for a fencing test.
 func newRig(t *testing.T, hosts int, more ...string) *rig {
 	t.Helper()
 	s := &story{Lab: start(t, hosts, append(programs(t), more...)...), watches: map[string]*Watch{}}
@@ -96,9 +95,8 @@ func newRig(t *testing.T, hosts int, more ...string) *rig {
 	return &rig{story: s}
 }
 
-// watchStarts fails the test when a machine was started on two hosts. A QEMU
-// that waits for a migration, or came by one, says so in its arguments, and is
-// left to its console.
+// watchStarts fails the test if a VM is started on two hosts. It recognizes the target of a
+// migration by QEMU's arguments, and leaves that case to the console check.
 func watchStarts(ctx context.Context, t *testing.T, hosts []*Host) {
 	for ctx.Err() == nil {
 		at := map[string][]string{}
@@ -147,7 +145,8 @@ type details struct {
 	Fencing []fencing
 }
 
-// detailsOf asks the host's clustat --json; empty while it does not answer.
+// detailsOf returns the result of clustat --json on the host. It is empty if the daemon does
+// not respond.
 func detailsOf(t testing.TB, h *Host) details {
 	t.Helper()
 	var d details
@@ -158,7 +157,7 @@ func detailsOf(t testing.TB, h *Host) details {
 	return d
 }
 
-// victim is how far the fencing of a host has come; nil: it is not waited for.
+// victim returns the progress of a host's fencing, or nil if none is pending.
 func (d details) victim(h *Host) *fencing {
 	for _, f := range d.Fencing {
 		if f.Node == h.ClusterName() {
@@ -168,7 +167,7 @@ func (d details) victim(h *Host) *fencing {
 	return nil
 }
 
-// problem is why a host is given nothing.
+// problem returns the reason why no service is placed on a host.
 func (d details) problem(h *Host) string {
 	for _, m := range d.Members {
 		if m.Name == h.ClusterName() {
@@ -185,9 +184,9 @@ type entry struct {
 	Reason           string
 }
 
-// fenceHistory is what the host's history tells of the fencing of a victim, the
-// oldest first, without the first few. Their times are no measure: a new ring
-// has that of the last message before it.
+// fenceHistory returns the host's history entries about the fencing of a victim, oldest first,
+// after skipping the given number. Their timestamps are unsuitable for measurements, because a
+// new membership has the time of the last message before it.
 func fenceHistory(t *testing.T, h, victim *Host, known int) []entry {
 	t.Helper()
 	var d struct{ History []entry }
@@ -207,8 +206,8 @@ func fenceHistory(t *testing.T, h, victim *Host, known int) []entry {
 	return found[known:]
 }
 
-// wantFencing checks that entries are these, in order: who did it, how it
-// ended, and words of the reason.
+// wantFencing checks each entry, in order, for the fencing node, the result and a part of the
+// reason.
 func wantFencing(t *testing.T, got []entry, want ...[]string) {
 	t.Helper()
 	for i, w := range want {
@@ -227,7 +226,7 @@ func wantFencing(t *testing.T, got []entry, want ...[]string) {
 	}
 }
 
-// sets are the switchings among the records of a host's power switches.
+// sets returns the power-on and power-off requests among a host's BMC events.
 func sets(events []PowerEvent, h *Host) []PowerEvent {
 	var found []PowerEvent
 	for _, e := range events {
@@ -238,7 +237,7 @@ func sets(events []PowerEvent, h *Host) []PowerEvent {
 	return found
 }
 
-// back brings a host back to the cluster that was switched off.
+// back returns a powered-off host to the cluster.
 func (r *rig) back(t *testing.T, h *Host) {
 	t.Helper()
 	if err := h.PowerOn(t.Context()); err != nil {

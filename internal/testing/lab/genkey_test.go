@@ -9,8 +9,8 @@ import (
 
 const authkey = "/etc/cluster/authkey"
 
-// keys returns what the hosts have as key of the ring, which must be the same,
-// and for root alone.
+// keys returns the corosync authentication key. It must be identical on the hosts and
+// accessible only to root.
 func (s *story) keys(t *testing.T, hosts ...*Host) string {
 	t.Helper()
 	first := ""

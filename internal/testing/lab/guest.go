@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// Guest is a virtual machine that counts on its serial line, ten times a
-// second (guest-init.sh); ready some four seconds after its start. On its disk
-// it counts its boots, wherever they are.
+// Guest is a VM that prints a counter on its serial console ten times a second
+// (guest-init.sh). It is ready about four seconds after its start. On its disk it counts its
+// boots on all hosts.
 type Guest struct {
 	Name    string
-	Memory  int // MiB; 0: 80
+	Memory  int // MiB; 0 means 80
 	Ballast int // MiB of random memory that a migration has to carry
-	Unit    int // of the shared storage, 1 to 6; 0: no disk
+	Unit    int // LUN of the shared storage, 1 to 6; 0 means no disk
 }
 
 // All lab hosts see the cache that `make deps` fills. deps/cache.sh lists its entries.
@@ -28,8 +28,8 @@ const (
 	guestDir = cacheDir + "/guest" // built by deps/guest.sh
 )
 
-// What libvirtd found out about QEMU, for which it starts one several times: the
-// same on all hosts, as their QEMU is.
+// capabilities caches the result of libvirtd's QEMU probes, which start QEMU several times.
+// All hosts run the same QEMU, so they share the cache.
 const capabilities = cacheDir + "/libvirt"
 
 // FastBoot has the kernel options that skip what the guest does not use. Emulated boots are the
@@ -38,11 +38,11 @@ const FastBoot = "no_timer_check mitigations=off init_on_alloc=0 nokaslr apparmo
 	"initcall_blacklist=cubictcp_register,load_system_certificate_list,crypto_kdf108_init,init_blk_tracer,slab_sysfs_init,init_encrypted," +
 	"fscrypt_init,tracer_init_tracefs,init_kprobe_trace,trace_eval_init,bpf_prog_test_run_init,bpf_tcp_ca_kfunc_init,init_ima,init_evm"
 
-// consoleFile is the guest's serial line on the host that runs it. Each host
-// has its own, and what one writes stays when the machine is gone.
+// consoleFile is the log of the guest's serial console. Each host has its own file, which
+// remains after the VM stops.
 func consoleFile(name string) string { return "/var/log/" + name + ".console" }
 
-// XML is its libvirt definition, the same on all hosts.
+// XML returns the guest's libvirt definition, which is the same on all hosts.
 func (g Guest) XML() string {
 	memory := g.Memory
 	if memory == 0 {
@@ -92,8 +92,7 @@ func UnalignedRAM(mib int) string {
   </qemu:commandline>`, mib<<10+8)
 }
 
-// Define makes the guest known to the host's libvirtd, as `virsh define` does
-// from a file.
+// Define defines the guest in the host's libvirtd, as `virsh define` does.
 func (h *Host) Define(ctx context.Context, g Guest) error {
 	file := "/root/" + g.Name + ".xml"
 	if err := h.WriteFile(file, g.XML(), 0o644); err != nil {
@@ -106,9 +105,9 @@ func (h *Host) Define(ctx context.Context, g Guest) error {
 	return out.Err()
 }
 
-// Started is when the host's libvirtd last started a QEMU for the guest, for a
-// boot or to take it over from another host; zero when it never did. It reads
-// lines of QEMU's log as "2026-01-02 03:04:05.678+0000: starting up libvirt version: ...".
+// Started returns when the host's libvirtd last started a QEMU for the guest, for a boot or an
+// incoming migration. It returns the zero time if that never happened. It parses QEMU log
+// lines of the form "2026-01-02 03:04:05.678+0000: starting up libvirt version: ...".
 func (h *Host) Started(guest string) (time.Time, error) {
 	return h.lastLogged(guest, "starting up libvirt")
 }
@@ -147,13 +146,12 @@ func (h *Host) logged(guest, what string) (times []time.Time, err error) {
 
 // Tick is one line of a guest's counter.
 type Tick struct {
-	Boot string // the guest's boot id
+	Boot string // the guest's boot ID
 	Seq  int    // 1, 2, ... in that boot
 }
 
-// ConsoleText is all that the guest wrote on its serial line on this host since
-// the rack was made, whether the host is on or off; empty when it never ran
-// here.
+// ConsoleText returns the guest's console output on this host since the rack was created. It
+// also works while the host is off. The text is empty if the guest never ran here.
 func (h *Host) ConsoleText(guest string) (string, error) {
 	text, err := os.ReadFile(h.consolePath(guest))
 	if errors.Is(err, os.ErrNotExist) {
@@ -162,7 +160,7 @@ func (h *Host) ConsoleText(guest string) (string, error) {
 	return string(text), err
 }
 
-// consolePath is where the machine has the guest's console on this host.
+// consolePath is the test machine's path to the guest's console log on this host.
 func (h *Host) consolePath(guest string) string {
 	return filepath.Join(h.Logs(), strings.TrimPrefix(consoleFile(guest), "/var/log/"))
 }
@@ -174,8 +172,8 @@ func (h *Host) Console(guest string) ([]Tick, error) {
 	return ticks, err
 }
 
-// parseTicks returns the whole lines of text that are ticks, and the rest after
-// the last line end. A line that a kill or a migration cut in two is left out.
+// parseTicks returns the ticks in the complete lines of text, and the text after the last
+// newline. It skips a line that a kill or a migration truncated.
 func parseTicks(text string) (ticks []Tick, rest string) {
 	for line := range strings.Lines(text) {
 		if !strings.HasSuffix(line, "\n") {

@@ -18,24 +18,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Host is one machine of the rack. Its disk outlives its power: /run, /tmp and
-// /dev/shm are new at each boot, all else stays.
+// Host is one host of the rack. Its disk persists across power cycles. Only /run, /tmp and
+// /dev/shm are recreated at each boot.
 type Host struct {
 	Name   string // host1
 	number int    // 1
 	lab    *Lab
-	dir    string // upper: the disk
-	image  string // the disk of a Debian as packaged; empty: the host is made of name spaces
+	dir    string // its subdirectory upper is the host's disk
+	image  string // disk image of a stock Debian; empty for a namespace host
 
-	container bool // what boots from image is no virtual machine
+	container bool // image boots as a container, not as a VM
 	qemu      bool // the host has its own kernel: see [NewQEMU]
 
-	boot    sync.Mutex // held through a boot, so that two never mix
+	boot    sync.Mutex // serializes boots
 	cabling sync.Mutex // protects the creation and the state of the network links; lock it before mu
 
 	mu       sync.Mutex
-	init     *exec.Cmd     // nil: off
-	dead     chan struct{} // closed when init has ended
+	init     *exec.Cmd     // nil while the host is off
+	dead     chan struct{} // closed when init has exited
 	cut      [len(links)]bool
 	supplies []supply
 	wiring   Switch
@@ -50,15 +50,16 @@ func newHost(l *Lab, number int) *Host {
 // FQDN is the host's name on the public link, host1.example.com.
 func (h *Host) FQDN() string { return h.Name + ".example.com" }
 
-// ClusterName is its name on the cluster link, host1-cluster.example.com.
+// ClusterName is the host's name on the cluster link, host1-cluster.example.com.
 func (h *Host) ClusterName() string { return h.Name + "-cluster.example.com" }
 
-// Logs is the host's /var/log as the machine sees it, on or off.
+// Logs is the test machine's path to the host's /var/log. It is also valid while the host is
+// off.
 func (h *Host) Logs() string { return filepath.Join(h.lab.Logs, h.Name) }
 
-// PowerOn switches all supplies on, boots the host and returns when its boot
-// script has ended: sshd and libvirtd answer, and cmand is started when
-// [Host.Enable] said so. A host that is on is left alone.
+// PowerOn switches on all power supplies, boots the host and waits for its boot script. On
+// return, sshd and libvirtd respond, and cmand has been started if [Host.Enable] enabled it.
+// PowerOn does not reboot a running host.
 func (h *Host) PowerOn(ctx context.Context) error {
 	h.mu.Lock()
 	h.setSupplies(true)
@@ -66,8 +67,7 @@ func (h *Host) PowerOn(ctx context.Context) error {
 	return h.powerOn(ctx, 0)
 }
 
-// powerOn is PowerOn with a time that the host spends with power and without a
-// system.
+// powerOn is PowerOn with a firmware delay between the power-on and the boot.
 func (h *Host) powerOn(ctx context.Context, firmware time.Duration) error {
 	h.boot.Lock()
 	defer h.boot.Unlock()
@@ -85,7 +85,7 @@ func (h *Host) powerOn(ctx context.Context, firmware time.Duration) error {
 	case <-time.After(firmware):
 	}
 	if h.image != "" || h.qemu {
-		return nil // its own init boots it: [Host.Await]
+		return nil // the host's own init boots it; see [Host.Await]
 	}
 	out, err := h.Run(ctx, "/etc/rc.boot")
 	if err == nil {
@@ -97,7 +97,7 @@ func (h *Host) powerOn(ctx context.Context, firmware time.Duration) error {
 	return nil
 }
 
-// switchOn starts process 1 and connects the cables.
+// switchOn starts process 1 and creates the network links.
 func (h *Host) switchOn(ctx context.Context) error {
 	switch {
 	case h.qemu:
@@ -129,7 +129,7 @@ func (h *Host) switchOn(ctx context.Context) error {
 	powered := h.powered()
 	h.mu.Unlock()
 
-	line, err := bufio.NewReader(stdout).ReadString('\n') // ends: it says up, or dies
+	line, err := bufio.NewReader(stdout).ReadString('\n') // returns when process 1 reports "up" or dies
 	go func() {
 		_ = cmd.Wait() // returns once no process of the host is left
 		close(dead)
@@ -147,8 +147,8 @@ func (h *Host) switchOn(ctx context.Context) error {
 	return h.plugIn(ctx, cmd.Process.Pid)
 }
 
-// PowerOff cuts the host's power, of all supplies. When it returns no process
-// of the host is left.
+// PowerOff switches off all of the host's power supplies. When it returns, no process of the
+// host is left.
 func (h *Host) PowerOff() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -171,7 +171,7 @@ func (h *Host) PowerOff() error {
 // On reports whether the host has power.
 func (h *Host) On() bool { return h.pid() != 0 }
 
-// pid is process 1's number in the rack; 0: the host is off.
+// pid returns the PID of the host's process 1 in the rack, or 0 if the host is off.
 func (h *Host) pid() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -181,14 +181,14 @@ func (h *Host) pid() int {
 	return h.init.Process.Pid
 }
 
-// Output is what a command on a host printed and how it ended.
+// Output is the output and exit status of a command on a host.
 type Output struct {
 	Command        string
 	Stdout, Stderr string
-	Exit           int // 128+n when signal n ended it
+	Exit           int // 128+n if signal n killed the command
 }
 
-// Err is nil after exit status 0, otherwise the command's end in one line.
+// Err returns nil for exit status 0, and otherwise an error that describes the failure.
 func (o Output) Err() error {
 	if o.Exit == 0 {
 		return nil
@@ -196,9 +196,9 @@ func (o Output) Err() error {
 	return fmt.Errorf("%s: exit status %d: %s", o.Command, o.Exit, strings.TrimSpace(o.Stderr+o.Stdout))
 }
 
-// Run runs a command on the host as root and waits for it. When ctx ends it is
-// killed, with what it started in its process group. The error says that it
-// could not be run or was killed; an exit status other than 0 is not an error.
+// Run runs a command on the host as root and waits for it. When ctx is done, the command's
+// process group is killed. An error means that the command could not be run or was killed. A
+// nonzero exit status is not an error.
 func (h *Host) Run(ctx context.Context, argv ...string) (Output, error) {
 	return h.RunInput(ctx, "", argv...)
 }
@@ -232,7 +232,8 @@ func (h *Host) RunInput(ctx context.Context, stdin string, argv ...string) (Outp
 	return out, nil
 }
 
-// Shell gives the caller's terminal a shell on the host, until it ends.
+// Shell runs an interactive shell on the host, on the caller's terminal, and waits for it to
+// exit.
 func (h *Host) Shell(ctx context.Context) error {
 	cmd, err := h.command(ctx, []string{"bash", "-i"})
 	if err != nil {
@@ -246,7 +247,7 @@ func (h *Host) Shell(ctx context.Context) error {
 	return nil
 }
 
-// command builds argv as seen from the rack: joined to the host's name spaces.
+// command returns a command for the rack that runs argv in the host's namespaces.
 func (h *Host) command(ctx context.Context, argv []string) (*exec.Cmd, error) {
 	pid := h.pid()
 	if pid == 0 {
@@ -278,7 +279,7 @@ func (h *Host) Start(ctx context.Context, daemon string) error {
 	return nil
 }
 
-// Ensure is Start unless the daemon runs; it waits for a boot under way.
+// Ensure starts the daemon unless it is running. It first waits for a boot in progress.
 func (h *Host) Ensure(ctx context.Context, daemon string) error {
 	h.boot.Lock()
 	defer h.boot.Unlock()
@@ -288,7 +289,7 @@ func (h *Host) Ensure(ctx context.Context, daemon string) error {
 	return h.Start(ctx, daemon)
 }
 
-// Enable makes each later boot start cmand, or no more.
+// Enable sets whether later boots start cmand.
 func (h *Host) Enable(on bool) error {
 	if !on {
 		return h.Remove(enabledFile)
@@ -296,8 +297,8 @@ func (h *Host) Enable(on bool) error {
 	return h.WriteFile(enabledFile, "", 0o644)
 }
 
-// Path is a path of the host as the rack sees it. While the host is off it
-// leads to what is on its disk alone, without the machine's own files below.
+// Path converts a path on the host to a path in the rack. While the host is off, the result
+// shows only the host's own disk, without the test machine's files under the overlay.
 func (h *Host) Path(path string) string {
 	if h.qemu && h.On() {
 		return filepath.Join(h.dir, "root", path)
@@ -314,7 +315,7 @@ func (h *Host) ReadFile(path string) (string, error) {
 	return string(b), err
 }
 
-// WriteFile writes a file of the host, its folder included.
+// WriteFile writes a file of the host, and creates its directory if necessary.
 func (h *Host) WriteFile(path, text string, mode os.FileMode) error {
 	p := h.Path(path)
 	if err := os.MkdirAll(filepath.Dir(p), 0o755); err != nil {
@@ -326,7 +327,7 @@ func (h *Host) WriteFile(path, text string, mode os.FileMode) error {
 	return os.Chmod(p, mode)
 }
 
-// Remove removes a file of the host; that it is not there is no error.
+// Remove removes a file of the host. A missing file is not an error.
 func (h *Host) Remove(path string) error {
 	if err := os.Remove(h.Path(path)); !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -29,8 +29,8 @@ func start(t testing.TB, n int, programs ...string) *Lab {
 	return l
 }
 
-// rack makes a rack of n hosts for the test and takes it apart at its end: that
-// nothing is left is part of every test.
+// rack creates a rack of n hosts and tears it down when the test ends. Any leak fails the
+// test.
 func rack(t testing.TB, n int, programs ...string) *Lab {
 	t.Helper()
 	l, err := New(t.Context(), n, programs...)
@@ -77,7 +77,7 @@ func try(t testing.TB, h *Host, argv ...string) Output {
 	return out
 }
 
-// eventually waits until holds says "", and fails with what it said last.
+// eventually waits until holds returns "". On timeout it fails the test with the last result.
 func eventually(t testing.TB, limit time.Duration, what string, holds func() string) {
 	t.Helper()
 	var output string
@@ -94,7 +94,7 @@ func eventually(t testing.TB, limit time.Duration, what string, holds func() str
 	t.Fatalf("not within %s: %s: %s", limit, what, output)
 }
 
-// counts says "" once the guest counted further on the host than it had.
+// counts returns a condition for eventually: the guest's counter on the host has advanced.
 func counts(t *testing.T, h *Host, guest string) func() string {
 	t.Helper()
 	before, err := h.Console(guest)
@@ -227,8 +227,8 @@ func TestHosts(t *testing.T) {
 	})
 }
 
-// testCorosync starts a ring by hand, to show that hosts give corosync what it
-// needs: shared memory, multicast, names.
+// testCorosync starts corosync manually, to check that the hosts provide shared memory,
+// multicast and name resolution.
 func testCorosync(t *testing.T, hosts ...*Host) {
 	nodes := ""
 	for _, h := range hosts {
@@ -314,7 +314,7 @@ func testPower(t *testing.T, host1, host2 *Host) {
 	if err := fence("on").Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := host2.PowerOn(t.Context()); err != nil { // waits for the boot that is on its way
+	if err := host2.PowerOn(t.Context()); err != nil { // waits for the boot in progress
 		t.Fatal(err)
 	}
 	if got := run(t, host2, "cat", "/etc/kept"); got != "kept\n" {
@@ -336,11 +336,10 @@ func testPower(t *testing.T, host1, host2 *Host) {
 	})
 }
 
-// checkOneRun fails when the guest was restarted, when a number came twice
-// or when one is missing: it ran in two places, or not on.
+// checkOneRun fails the test if the guest restarted, or if a sequence number is repeated or
+// missing. Either means that the guest ran on two hosts or did not run continuously.
 //
-// The line on the way while a migration changes hosts may be cut in two, one
-// half on each console, and is then missing as a whole.
+// A migration can split one line between the two consoles. That line's number is then missing.
 func checkOneRun(t *testing.T, seen []Seen) {
 	t.Helper()
 	if len(seen) == 0 {
@@ -352,7 +351,7 @@ func checkOneRun(t *testing.T, seen []Seen) {
 		case s.Boot != before.Boot:
 			t.Errorf("another boot, %s on %s after %s on %s", s.Boot, s.Host, before.Boot, before.Host)
 		case step == 1, step == 2 && s.Host != before.Host:
-		case step == 0 && secondRun(seen) < 0: // see there
+		case step == 0 && secondRun(seen) < 0: // a repeat that secondRun tolerates
 		default:
 			t.Errorf("%d on %s came after %d on %s", s.Seq, s.Host, before.Seq, before.Host)
 		}

@@ -13,14 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const enabledFile = "/etc/rc.cmand" // there: the boot starts cmand
+const enabledFile = "/etc/rc.cmand" // if it exists, a boot starts cmand
 
-// nobody is an address of the public link without a host: what asks DNS
-// there without need shows.
+// nobody is an unused address on the public link. It serves as the DNS server, so that
+// needless lookups are noticed.
 const nobody = "192.168.10.250"
 
-// bootScript starts the named daemons, or without names what a boot starts.
-// Each keeps its own log, so that a failed run can be read afterwards.
+// bootScript starts the named daemons. Without arguments, it starts those of a normal boot.
+// Each daemon has its own log, for the analysis of a failed run.
 const bootScript = `#!/bin/sh
 # Starts the named daemons; without names, those that a boot starts.
 start() {
@@ -66,7 +66,7 @@ for daemon; do
 done
 `
 
-// The migration's root login, after the article.
+// sshConfig configures the root login for migrations, as in the article.
 const sshConfig = `Host host*
         StrictHostKeyChecking no
         IdentityFile /root/.ssh/id_rsa_cluster
@@ -79,13 +79,13 @@ PrintMotd no
 Subsystem sftp /usr/lib/openssh/sftp-server
 `
 
-// libvirt is as packaged, qemu.conf too: QEMU runs as a user of its own, with a
-// /dev of its own, and its consoles go through virtlogd. What a host in name
-// spaces has not got libvirt finds out itself: a security module, cgroups, KVM.
-// Two settings differ.
+// libvirt keeps its packaged configuration, including qemu.conf: QEMU runs as its own user
+// with a private /dev, and its consoles go through virtlogd. libvirt itself detects that a
+// namespace host has no security module, cgroups or KVM. Only the following two settings
+// differ.
 
-// libvirtdConf tells the hosts apart, which share the machine's firmware: a
-// migration to a host with the same UUID is refused.
+// libvirtdConf gives each host its own UUID. The hosts share the test machine's firmware UUID,
+// and libvirt refuses to migrate to a host with the same UUID.
 func libvirtdConf(h *Host) string {
 	return fmt.Sprintf("host_uuid = \"5fa9f2c4-0b1d-4c35-9a42-0000000000%02x\"\n", h.number)
 }
@@ -93,8 +93,8 @@ func libvirtdConf(h *Host) string {
 // virtlogdConf keeps each console in one file, because tests read it whole.
 const virtlogdConf = "max_size = 0\n"
 
-// installPrograms puts programs where all hosts find them, below their disks. What
-// the machine's own root starts at each login is covered up.
+// installPrograms installs programs in an overlay layer that all hosts share. It also masks
+// root's .bashrc, so that logins do not run the test machine's commands.
 func installPrograms(programs []string) error {
 	home := filepath.Join(rackDir, "bin/root")
 	if err := os.MkdirAll(home, 0o700); err != nil {
@@ -120,7 +120,7 @@ func installPrograms(programs []string) error {
 	return nil
 }
 
-// names are further ones of programs that go by the name that they are called by.
+// names lists the symlinks to each program whose behavior depends on argv[0].
 var names = map[string][]string{
 	"ccs":        {"ccs_sync"},
 	"ccs_tool":   {"ccs_config_dump", "ccs_config_validate"},
@@ -166,7 +166,7 @@ func (h *Host) install(ctx context.Context, hosts []*Host) error {
 			return err
 		}
 	}
-	// Nothing of the machine that the rack stands on may shine through.
+	// Hide the test machine's own files in these directories.
 	for _, dir := range []string{
 		"/etc/cluster", "/etc/corosync", "/etc/libvirt/qemu", "/var/lib/cmand", "/var/lib/cluster",
 		"/var/lib/corosync", "/var/lib/libvirt", "/root",
@@ -212,7 +212,7 @@ func (h *Host) install(ctx context.Context, hosts []*Host) error {
 	return keygen(ctx, h.Path("/root/.ssh/id_rsa_cluster"), "root@"+h.FQDN(), "-t", "rsa", "-b", "2048")
 }
 
-// authorize spreads the public halves of root's keys to all hosts.
+// authorize installs root's public keys on all hosts.
 func authorize(hosts []*Host) error {
 	var keys strings.Builder
 	for _, h := range hosts {

@@ -1,10 +1,10 @@
-// Package lab makes hosts out of one machine, for tests and for `make demo`:
-// each with process, mount, network, IPC and host name spaces of its own, its
-// own disk, real corosync, libvirtd, sshd and cmand under their default paths,
-// real QEMU guests (on TCG), and a power switch that fence_ipmilan reaches over
-// IPMI and that really kills the host.
+// Package lab simulates several hosts on one test machine, for tests and for `make demo`.
+// Each host has its own disk and its own PID, mount, network, IPC and UTS namespaces. It runs
+// the real corosync, libvirtd, sshd and cmand under their default paths, and real QEMU guests
+// on TCG. Its fence device is a BMC that fence_ipmilan reaches over IPMI, and that kills the
+// host's processes on a power-off.
 //
-//	             public 192.168.10.0/24, power switches and storage
+//	             public 192.168.10.0/24, BMCs and storage
 //	─────┬──────────────────┬──────────────┬──────────────┬─────────────┬─────
 //	  eth0 .11           eth0 .12      .101 ipmi_sim  .102 ipmi_sim  .10 tgtd
 //	   host1              host2            host1         host2
@@ -28,28 +28,27 @@ import (
 	"time"
 )
 
-// Lab is a rack of hosts. Its methods and those of its hosts may be called
-// from several goroutines.
+// Lab is a rack of hosts. Its methods and those of its hosts are safe for concurrent use.
 type Lab struct {
 	Hosts []*Host // host1 first
-	Logs  string  // folder on the machine: <host>/ is the host's /var/log
+	Logs  string  // directory on the test machine; <host>/ is the host's /var/log
 
 	clock   slowClock      // of QEMU hosts
-	power   net.Listener   // where the power switches' programs ask
-	daemons []*exec.Cmd    // of the rack: power switches, storage
-	wg      sync.WaitGroup // connections to power, and the boots that they began
+	power   net.Listener   // serves the chassis programs of the BMCs
+	daemons []*exec.Cmd    // the rack's daemons: BMCs and storage
+	wg      sync.WaitGroup // connections to power, and the boots that they started
 
 	mu          sync.Mutex
 	powerEvents []PowerEvent
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 }
 
-// New cables up n hosts, host1 to host<n>, and installs them; they are off
-// until [Lab.PowerOn]. programs are put into each host's /usr/sbin.
+// New creates, connects and installs n hosts, host1 to host<n>. They are off until
+// [Lab.PowerOn]. programs are installed in each host's /usr/sbin.
 //
-// The caller must have passed [Enter], and must call [Lab.Close].
+// The caller must have called [Enter], and must call [Lab.Close].
 func New(ctx context.Context, n int, programs ...string) (*Lab, error) {
 	return assemble(ctx, func(l *Lab) error { return l.build(ctx, n, programs) })
 }
@@ -86,7 +85,7 @@ func (l *Lab) build(ctx context.Context, n int, programs []string) error {
 	return l.surround(ctx)
 }
 
-// surround starts what stands beside the hosts.
+// surround starts the rack's infrastructure outside the hosts.
 func (l *Lab) surround(ctx context.Context) error {
 	if err := l.startStorage(ctx); err != nil {
 		return err
@@ -94,8 +93,7 @@ func (l *Lab) surround(ctx context.Context) error {
 	return l.startPower(ctx)
 }
 
-// Host returns the host of that short name, as host1; it panics when there is
-// none.
+// Host returns the host with the given short name, such as host1. It panics if there is none.
 func (l *Lab) Host(name string) *Host {
 	for _, h := range l.Hosts {
 		if h.Name == name {
@@ -105,7 +103,7 @@ func (l *Lab) Host(name string) *Host {
 	panic("lab: no host " + name)
 }
 
-// PowerOn boots all hosts side by side.
+// PowerOn boots all hosts in parallel.
 func (l *Lab) PowerOn(ctx context.Context) error {
 	errs := make([]error, len(l.Hosts))
 	var wg sync.WaitGroup
@@ -116,8 +114,8 @@ func (l *Lab) PowerOn(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Close cuts the power of all hosts, takes the rack apart and reports whatever
-// it finds left. The logs stay until [Lab.RemoveLogs].
+// Close powers off all hosts, tears down the rack and reports any leaks. The logs are kept
+// until [Lab.RemoveLogs].
 func (l *Lab) Close() error {
 	l.cancel()
 	if l.power != nil {
@@ -145,9 +143,9 @@ func (l *Lab) Close() error {
 // RemoveLogs deletes the logs, after a run without failures.
 func (l *Lab) RemoveLogs() error { return os.RemoveAll(l.Logs) }
 
-// awaitNothing returns what is still in the rack after the time that the kernel
-// may take to dissolve name spaces: processes other than process 1 and this
-// one, mounts below the rack's folder, links other than lo.
+// awaitNothing waits up to limit for the kernel to destroy the namespaces, and returns the
+// rack's leaks. A leak is a process other than process 1 and this one, a mount under the
+// rack's directory, or a link other than lo.
 func awaitNothing(limit time.Duration) []string {
 	for deadline := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
 		left := leftovers()
@@ -162,7 +160,7 @@ func leftovers() []string {
 	self := fmt.Sprintf("/proc/%d/stat", os.Getpid())
 	procs, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, p := range procs {
-		// pid (name) state ppid ...; a process that just ended has no file.
+		// pid (name) state ppid ...; a process that has just exited has no file.
 		stat, err := os.ReadFile(p)
 		if err != nil || p == "/proc/1/stat" || p == self {
 			continue

@@ -11,11 +11,11 @@ import (
 	"strings"
 )
 
-// Link is one of the networks that each host has a foot in.
+// Link is one of the networks that every host is connected to.
 type Link int
 
 const (
-	Public  Link = iota // eth0: users, administrators, power switches
+	Public  Link = iota // eth0: users, administrators, BMCs
 	Cluster             // eth1: corosync
 )
 
@@ -28,33 +28,33 @@ var links = [...]struct {
 
 func (l Link) String() string { return links[l].bridge }
 
-// Address of the host on that link.
+// Address returns the host's IP address on the link.
 func (h *Host) Address(l Link) string { return fmt.Sprintf("%s%d", links[l].prefix, 10+h.number) }
 
-// PowerAddress is where the host's power switch answers IPMI, on the public
-// link.
+// PowerAddress is the IPMI address of the host's BMC, on the public link.
 func (h *Host) PowerAddress() string { return h.SupplyAddress(1) }
 
-// SupplyAddress is the same for the switch of one of its supplies, from 1.
+// SupplyAddress is the IPMI address of the BMC for one power supply. Supplies are numbered
+// from 1.
 func (h *Host) SupplyAddress(supply int) string {
 	return fmt.Sprintf("%s%d", links[Public].prefix, 100*supply+h.number)
 }
 
-// port is the name of the bridge's end of the host's cable.
+// port is the name of the host's bridge port on the link.
 func (h *Host) port(l Link) string { return h.nicPort(int(l)) }
 
 func (h *Host) nicPort(nic int) string { return fmt.Sprintf("%s-eth%d", h.Name, nic) }
 
-// cable makes the rack's bridges and puts the addresses of power switches and
-// storage on the public one.
+// cable creates the rack's bridges, and adds the addresses of the BMCs and the storage to the
+// public bridge.
 func cable(ctx context.Context, hosts []*Host) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, "link set lo up")
 	for i, l := range links {
-		// No snooping: corosync's multicast passes without a querier. An address
-		// of its own: else a bridge takes that of a port, changes it whenever a
-		// host comes or goes, and storage and switches are out of reach until
-		// the neighbours ask again.
+		// Snooping is off, so that corosync's multicast works without a querier. The MAC address is
+		// fixed, because a bridge otherwise uses a port's address and changes it when a host comes or
+		// goes. The storage and the BMCs would then be unreachable until the neighbor caches are
+		// refreshed.
 		fmt.Fprintf(&b, "link add %s address 52:54:00:0a:%02x:ff type bridge mcast_snooping 0\nlink set %s up\n", l.bridge, i, l.bridge)
 	}
 	fmt.Fprintf(&b, "addr add %s/24 dev %s\n", storageAddress, Public)
@@ -65,7 +65,7 @@ func cable(ctx context.Context, hosts []*Host) error {
 }
 
 func uncable() error {
-	_ = exec.Command("nft", "flush", "ruleset").Run() // of the rack alone
+	_ = exec.Command("nft", "flush", "ruleset").Run() // affects only the rack's network namespace
 	var b strings.Builder
 	for _, l := range links {
 		if _, err := net.InterfaceByName(l.bridge); err == nil {
@@ -75,12 +75,12 @@ func uncable() error {
 	return ip(context.Background(), b.String())
 }
 
-// plugIn lays the host's cables, one from each bridge. A device has the same
-// hardware address after each boot, or its peers would ask for the old one.
+// plugIn connects the host to each bridge. An interface keeps its MAC address across boots,
+// because its peers have cached that address.
 func (h *Host) plugIn(ctx context.Context, pid int) error {
 	h.cabling.Lock()
 	defer h.cabling.Unlock()
-	h.unplug() // what a boot that was cut short may have left
+	h.unplug() // an interrupted boot may have left links behind
 	var outside, inside strings.Builder
 	fmt.Fprintln(&inside, "link set lo up")
 	for i, l := range links {
@@ -99,18 +99,18 @@ func (h *Host) plugIn(ctx context.Context, pid int) error {
 	return ip(ctx, inside.String(), "nsenter", "-n", "-t", fmt.Sprint(pid), "--")
 }
 
-// unplug removes the host's cables at once; the kernel would take its time.
+// unplug deletes the host's links at once. The kernel would delete them only after a delay.
 func (h *Host) unplug() {
 	for i := range virtualHostNICs {
 		_ = ip(context.Background(), "link del "+h.nicPort(i)+"\n")
 	}
 }
 
-// Cut pulls the host's cable of that link out of the switch: its device loses
-// the carrier. It stays out through boots until [Host.Mend].
+// Cut unplugs the host's cable on the link, so its interface loses the carrier. The cable
+// stays unplugged across boots, until [Host.Mend].
 func (h *Host) Cut(ctx context.Context, l Link) error { return h.setCut(ctx, l, true, "down") }
 
-// Mend plugs the cable in again.
+// Mend undoes [Host.Cut].
 func (h *Host) Mend(ctx context.Context, l Link) error { return h.setCut(ctx, l, false, "up") }
 
 func (h *Host) setCut(ctx context.Context, l Link, cut bool, state string) error {
@@ -125,9 +125,9 @@ func (h *Host) setCut(ctx context.Context, l Link, cut bool, state string) error
 	return ip(ctx, fmt.Sprintf("link set %s %s\n", h.port(l), state))
 }
 
-// Deafen makes the host lose a share, in percent, of all that comes from the
-// others on the cluster link, while they still hear it; until [Host.Undeafen] or
-// its next boot.
+// Deafen makes the host drop the given percentage of the packets from others on the cluster
+// link. They still receive its packets. The loss lasts until [Host.Undeafen] or the host's
+// next boot.
 func (h *Host) Deafen(ctx context.Context, percent int, others ...*Host) error {
 	rules := "table inet deaf {\n chain input {\n  type filter hook input priority 0\n"
 	share := ""
@@ -144,7 +144,7 @@ func (h *Host) Deafen(ctx context.Context, percent int, others ...*Host) error {
 	return err
 }
 
-// Undeafen ends Deafen; that the host hears already is no error.
+// Undeafen undoes [Host.Deafen]. It also succeeds if the host drops no packets.
 func (h *Host) Undeafen(ctx context.Context) error {
 	_, err := h.Run(ctx, "nft", "delete", "table", "inet", "deaf")
 	return err
@@ -183,7 +183,7 @@ func (h *Host) Listeners() ([]int, error) {
 	return slices.Compact(ports), nil
 }
 
-// ip feeds lines to ip(8), run behind prefix.
+// ip passes lines to ip(8) on standard input. prefix is an optional wrapper command.
 func ip(ctx context.Context, lines string, prefix ...string) error {
 	argv := append(prefix, "ip", "-batch", "-")
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Main is the main function of a command that plays something in a lab, until it
-// ends or a signal does that. It reads the command's flags. A failure goes to
-// standard error, with exit status 1.
+// Main is the main function of a command that runs a scenario in a lab. It parses the flags
+// and runs play until it returns or a signal cancels it. It prints a failure to standard error
+// and exits with status 1.
 func Main(play func(ctx context.Context) error) {
 	Enter()
 	flag.Parse()
@@ -26,8 +26,8 @@ func Main(play func(ctx context.Context) error) {
 	}
 }
 
-// End is Close after what ended with err. Logs are removed if all went well; else the
-// error says where they are.
+// End closes the lab after a run whose result was err. It removes the logs on success.
+// Otherwise the returned error names their directory.
 func (l *Lab) End(err error) error {
 	if err = errors.Join(err, l.Close()); err != nil {
 		return fmt.Errorf("%w (logs: %s)", err, l.Logs)

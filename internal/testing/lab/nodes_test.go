@@ -10,14 +10,14 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestNodesComeAndGo makes a cluster of two nodes one of three and back, by
-// a pushed file alone, while two machines run on.
+// TestNodesComeAndGo grows a two-node cluster to three nodes and shrinks it again, only by
+// pushing cluster.conf. Two VMs keep running.
 func TestNodesComeAndGo(t *testing.T) {
 	prereq.Long(t)
 	s := &story{Lab: start(t, 3, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	host3, two, began := s.Host("host3"), s.Hosts[:2], time.Now()
-	old := Article{Version: 1, Services: true}.Text(s.Hosts) // host3 has been away since
+	old := Article{Version: 1, Services: true}.Text(s.Hosts) // host3 has been offline since this version
 	for _, h := range s.Hosts {
 		text := Article{Version: 2, Services: true}.Text(two)
 		if h == host3 {
@@ -71,7 +71,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	}
 	s.notFenced(t, began)
 
-	// It is one of two again, in deed: the one that is left stays quorate.
+	// Check that two-node mode is active again: the surviving node stays quorate.
 	if err := s.host2.PowerOff(); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	}
 }
 
-// push makes hosts the nodes of the cluster, by that command.
+// push uses command to install a cluster.conf whose nodes are hosts.
 func (s *story) push(t *testing.T, hosts []*Host, command ...string) {
 	t.Helper()
 	s.version++
@@ -105,8 +105,8 @@ func (s *story) sameFile(t *testing.T, hosts []*Host) {
 	}
 }
 
-// awaitNodes waits until all of at agree on the nodes, those that are not
-// online in brackets, and corosync on the votes.
+// awaitNodes waits until every host in at reports the given nodes and corosync votes. Offline
+// nodes are written in brackets.
 func awaitNodes(t *testing.T, at []*Host, nodes, votes string) {
 	t.Helper()
 	for _, h := range at {
@@ -139,7 +139,7 @@ func awaitNodes(t *testing.T, at []*Host, nodes, votes string) {
 
 var quorumLine = regexp.MustCompile(`(?m)^(Expected votes|Total votes|Quorum|Flags): +(.*?) *$`)
 
-// quorum is what votequorum says of itself on the host.
+// quorum returns the votequorum status on the host.
 func quorum(t *testing.T, h *Host) string {
 	t.Helper()
 	is := map[string]string{}

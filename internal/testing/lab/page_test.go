@@ -49,7 +49,8 @@ const (
 	configured = true
 )
 
-// follow types commands of a section of docs/services.md, and wants what is shown there.
+// follow runs the commands of a section of docs/services.md, and checks that they print the
+// documented output.
 func (s *story) follow(t *testing.T, heading string, after bool) {
 	t.Helper()
 	page, err := os.ReadFile(servicesPage)
@@ -84,8 +85,8 @@ func (s *story) follow(t *testing.T, heading string, after bool) {
 	}
 }
 
-// do types a command, and returns the lines that it prints. What looks, and what is
-// refused, is typed again for a while: a cluster that has just come up is not ready.
+// do runs a command and returns its output lines. It retries queries and refused commands for
+// a while, because a cluster that has just started is not ready.
 func (s *story) do(t *testing.T, step transcript.Step) []string {
 	t.Helper()
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
@@ -103,7 +104,7 @@ func (s *story) do(t *testing.T, step transcript.Step) []string {
 	}
 }
 
-// you types a command on a machine of the public link that is no host.
+// you runs a command on a client on the public link, outside the hosts.
 func you(t *testing.T, command string) Output {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -13,25 +13,23 @@ import (
 	"time"
 )
 
-// Login of every power switch. fence_ipmilan wants lanplus="1" cipher="3"
-// beside it.
+// The credentials of every BMC. fence_ipmilan also needs lanplus="1" cipher="3".
 const (
 	PowerUser     = "fence"
 	PowerPassword = "redhat"
 )
 
-// firmware is the time that a host which its power switch switched on takes to
-// reach its system. A real one takes far longer; one that took none would be
-// back before the fence agent has ended.
+// firmware is the delay between a power-on by the BMC and the boot. Real hardware takes far
+// longer. Without a delay, the host would be back before the fence agent exits.
 const firmware = 5 * time.Second
 
-// ipmi_sim's management controller (ipmi_sim_cmd(5)).
+// bmcCommands sets up the BMC that ipmi_sim emulates (ipmi_sim_cmd(5)).
 const bmcCommands = `mc_setbmc 0x20
 mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02 persist_sdr
 mc_enable 0x20
 `
 
-// bmcConfig is its network side (ipmi_lan(5)).
+// bmcConfig returns the BMC's network configuration (ipmi_lan(5)).
 func bmcConfig(h *Host, supply int, program string) string {
 	return fmt.Sprintf(`name "%s"
 set_working_mc 0x20
@@ -50,8 +48,8 @@ set_working_mc 0x20
 `, h.Name, h.SupplyAddress(supply), supply, h.number, program, h.Name, supply, PowerUser, PowerPassword)
 }
 
-// startPower starts a power switch for each host: an ipmi_sim outside the host,
-// whose chassis program asks the lab.
+// startPower starts a BMC for each host. A BMC is an ipmi_sim outside the host, whose chassis
+// program forwards requests to the lab.
 func (l *Lab) startPower(ctx context.Context) error {
 	var err error
 	if l.power, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
@@ -79,9 +77,8 @@ const (
 	chassisProgram = powerDir + "/chassis"
 )
 
-// AddSupply gives the host a second power supply, behind a switch of its own
-// at [Host.SupplyAddress] 2. From then on the host is dark only when both are
-// off.
+// AddSupply gives the host a second power supply, with its own BMC at [Host.SupplyAddress] 2.
+// The host then loses power only when both supplies are off.
 func (h *Host) AddSupply(ctx context.Context) error {
 	const second = 2
 	if err := ip(ctx, fmt.Sprintf("addr add %s/24 dev %s\n", h.SupplyAddress(second), Public)); err != nil {
@@ -93,7 +90,7 @@ func (h *Host) AddSupply(ctx context.Context) error {
 	return h.lab.startBMC(h, second)
 }
 
-// startBMC starts the switch of one of the host's supplies.
+// startBMC starts the BMC of one of the host's power supplies.
 func (l *Lab) startBMC(h *Host, supply int) error {
 	cmd, err := runBMC(h, supply)
 	if err != nil {
@@ -147,13 +144,13 @@ func (l *Lab) servePower() {
 	}
 }
 
-// PowerEvent is one thing that a power switch was told or asked.
+// PowerEvent is one request to a BMC, and its response.
 type PowerEvent struct {
 	At     time.Time // when it was answered
-	Host   string    // whose switch it is
+	Host   string    // the host that the BMC belongs to
 	Supply int       // from 1
 	Asked  string    // get power, set power 0, set power 1
-	Answer string    // power:0, power:1, or why not
+	Answer string    // power:0, power:1, or an error message
 }
 
 func (l *Lab) record(e PowerEvent) {
@@ -162,8 +159,7 @@ func (l *Lab) record(e PowerEvent) {
 	l.powerEvents = append(l.powerEvents, e)
 }
 
-// PowerEvents returns what the power switches were told and asked after since,
-// in order.
+// PowerEvents returns the requests to all BMCs after since, in order.
 func (l *Lab) PowerEvents(since time.Time) []PowerEvent {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -176,9 +172,8 @@ func (l *Lab) PowerEvents(since time.Time) []PowerEvent {
 	return events
 }
 
-// chassis answers a power switch's program: `host1 1 get power`,
-// `host1 1 set power 0`. An answer of another form than asked makes the switch
-// report a failure.
+// chassis handles a request from a BMC's chassis program, such as `host1 1 get power` or
+// `host1 1 set power 0`. The BMC reports a failure if the response does not match the request.
 func (l *Lab) chassis(words []string) PowerEvent {
 	e := PowerEvent{Answer: "unknown"}
 	if len(words) > 2 {
@@ -190,7 +185,7 @@ func (l *Lab) chassis(words []string) PowerEvent {
 	return e
 }
 
-// note writes a boot's failure beside the host's other logs.
+// note writes a boot error to the host's log directory.
 func (l *Lab) note(h *Host, err error) {
 	f, ferr := os.OpenFile(filepath.Join(h.Logs(), "boot.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if ferr != nil {

@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// Process is what a host's process looks like from outside.
+// Process describes a process of a host, as the rack sees it.
 type Process struct {
-	Name    string // its first 15 bytes
-	Command string // each argument ends in a zero byte; a zombie has none
+	Name    string // truncated to 15 bytes
+	Command string // NUL-terminated arguments; empty for a zombie
 
-	pid int // the rack's number for it
+	pid int // PID in the rack's namespace
 }
 
-// Named matches a host's daemons: cmand, corosync, libvirtd.
+// Named matches processes by name, such as cmand, corosync or libvirtd.
 func Named(name string) func(Process) bool {
 	return func(p Process) bool { return p.Name == name && p.Command != "" }
 }
 
-// QEMU matches what runs the guest.
+// QEMU matches the guest's QEMU process.
 func QEMU(guest string) func(Process) bool {
 	return func(p Process) bool { return strings.Contains(p.Command, "\x00guest="+guest+",") }
 }
 
-// Processes returns those of the host that match; none when it is off.
+// Processes returns the host's matching processes, or none if the host is off.
 func (h *Host) Processes(match func(Process) bool) []Process {
 	space := func(pid string) string {
 		s, _ := os.Readlink(filepath.Join("/proc", pid, "ns/pid"))
@@ -49,7 +49,7 @@ func (h *Host) Processes(match func(Process) bool) []Process {
 		command, err2 := os.ReadFile(filepath.Join(dir, "cmdline"))
 		pid, err3 := strconv.Atoi(filepath.Base(dir))
 		if err != nil || err2 != nil || err3 != nil {
-			continue // it has just ended
+			continue // the process has just exited
 		}
 		if p := (Process{strings.TrimSuffix(string(name), "\n"), string(command), pid}); match(p) {
 			found = append(found, p)
@@ -58,14 +58,13 @@ func (h *Host) Processes(match func(Process) bool) []Process {
 	return found
 }
 
-// Signal sends a signal to all of the host's processes that match, and returns
-// how many there were. After SIGKILL it waits until they hold nothing any more,
-// as a restart of the daemon does. It comes at once, where pkill(1) on the
-// host would come some time later.
+// Signal sends a signal to the host's matching processes and returns their number. After
+// SIGKILL it waits until they have released their resources, as a restart of the daemon does.
+// The signal is sent at once, whereas pkill(1) on the host would take time to start.
 func (h *Host) Signal(sig syscall.Signal, match func(Process) bool) int {
 	found := h.Processes(match)
 	for _, p := range found {
-		_ = syscall.Kill(p.pid, sig) // it may have ended
+		_ = syscall.Kill(p.pid, sig) // the process may have exited
 	}
 	for deadline := time.Now().Add(10 * time.Second); sig == syscall.SIGKILL && time.Now().Before(deadline); {
 		if !slices.ContainsFunc(found, Process.lives) {
@@ -76,8 +75,8 @@ func (h *Host) Signal(sig syscall.Signal, match func(Process) bool) int {
 	return len(found)
 }
 
-// lives reports whether any thread of the process is left but a zombie: until
-// then it may hold files, its memory long gone.
+// lives reports whether the process has a thread that is not a zombie. Such a thread may hold
+// files open long after the memory is released.
 func (p Process) lives() bool {
 	dir := filepath.Join("/proc", strconv.Itoa(p.pid))
 	threads, _ := os.ReadDir(filepath.Join(dir, "task"))

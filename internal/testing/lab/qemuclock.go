@@ -14,8 +14,8 @@ import (
 // the kernel alike, including those that have no setting.
 type slowClock struct {
 	slowdown int
-	epoch    time.Time // when it showed the real time
-	tscKHz   int       // of this machine; QEMU passes the counter through
+	epoch    time.Time // when the slow clock equaled real time
+	tscKHz   int       // of the test machine; QEMU passes the counter through
 }
 
 func newSlowClock(slowdown int) (slowClock, error) {
@@ -33,7 +33,7 @@ func (c slowClock) kernelOption() string {
 	return fmt.Sprintf(" tsc_early_khz=%d", c.tscKHz*c.slowdown)
 }
 
-// rtc returns QEMU's -rtc option, with which a booting host agrees with the running ones.
+// rtc returns QEMU's -rtc option, which synchronizes a booting host with the running ones.
 func (c slowClock) rtc() string {
 	now := c.epoch.Add(time.Since(c.epoch) / time.Duration(c.slowdown))
 	return "base=" + now.UTC().Format("2006-01-02T15:04:05")

@@ -48,8 +48,8 @@ const lvmWithoutUdev = `activation {
 }
 `
 
-// labFenceAgent drives the power switches like fence_ipmilan, whose Python interpreter takes
-// an emulated host several seconds to start. It leaves the victim off.
+// labFenceAgent drives the BMCs like fence_ipmilan, whose Python interpreter takes an emulated
+// host several seconds to start. It leaves the victim off.
 const labFenceAgent = `#!/bin/sh
 [ $# = 0 ] || exit 1 # no metadata
 while IFS== read -r name value; do

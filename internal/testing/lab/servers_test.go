@@ -21,8 +21,8 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestServers runs the database of docs/services.md and the web server of cluster-resources(5), as they are
-// written there, and cuts the power of their node again and again.
+// TestServers runs the database example of docs/services.md and the web server example of
+// cluster-resources(5), and repeatedly cuts the power of their node.
 func TestServers(t *testing.T) {
 	prereq.Long(t)
 	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
@@ -71,7 +71,7 @@ func TestServers(t *testing.T) {
 		t.Logf("power cut %d: rows are written again %v after it", n+1, time.Since(cut).Round(100*time.Millisecond))
 		awaitService(t, time.Minute, "service:db", "started "+other.ClusterName(), other)
 		page(t)
-		s.awaitMembers(t, time.Minute, s.Hosts...) // the power switch has switched it on again
+		s.awaitMembers(t, time.Minute, s.Hosts...) // the BMC has powered the host on again
 		owner, other = other, owner
 	}
 	rows.check(t)
@@ -123,7 +123,7 @@ func serviceConf(hosts []*Host, services string) string {
 func (s *story) manage(t *testing.T, conf string) {
 	t.Helper()
 	for _, h := range s.Hosts {
-		shell(t, h, "install -d -o postgres /var/log/postgresql; install -d /var/log/apache2") // their packages do
+		shell(t, h, "install -d -o postgres /var/log/postgresql; install -d /var/log/apache2") // normally created by the packages
 		if err := h.WriteFile(confFile, conf, 0o640); err != nil {
 			t.Fatal(err)
 		}
@@ -155,8 +155,8 @@ func page(t *testing.T) {
 	})
 }
 
-// doubleMounts returns a function that counts what the kernel has said since then of
-// disks that are mounted elsewhere. Its log is a ring, and forgets what is oldest.
+// doubleMounts returns a function that counts the kernel's new messages about a disk that is
+// mounted elsewhere. The kernel log is a ring buffer, so old messages can disappear.
 func doubleMounts(t *testing.T) func() int {
 	t.Helper()
 	const readAll, size = 3, 10 // syslog(2)
@@ -182,8 +182,8 @@ func doubleMounts(t *testing.T) func() int {
 	}
 }
 
-// rowWriter is a client that inserts numbers, each once, and notes which of them
-// were acknowledged.
+// rowWriter is a database client that inserts each number once and records which inserts were
+// acknowledged.
 type rowWriter struct {
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -198,7 +198,7 @@ func psql(ctx context.Context, args ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, "psql", append([]string{"-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", rowClient}, args...)...)
 }
 
-// writeRows makes the table, and writes until check.
+// writeRows creates the table, and inserts rows until check is called.
 func writeRows(t *testing.T) *rowWriter {
 	t.Helper()
 	if out, err := psql(t.Context(), "-c", "create table rows (n int primary key)").CombinedOutput(); err != nil {
@@ -222,8 +222,8 @@ func writeRows(t *testing.T) *rowWriter {
 	return w
 }
 
-// write inserts the numbers from next on until the connection ends, and returns the
-// first that was not tried.
+// write inserts numbers, starting at next, until the connection closes. It returns the first
+// number that it did not try.
 func (w *rowWriter) write(ctx context.Context, next int) (int, error) {
 	cmd := psql(ctx)
 	in, err := cmd.StdinPipe()
@@ -272,7 +272,7 @@ func (w *rowWriter) acknowledged(t *testing.T, limit time.Duration) {
 	})
 }
 
-// check wants all rows to be there that were acknowledged.
+// check fails the test if an acknowledged row is missing.
 func (w *rowWriter) check(t *testing.T) {
 	t.Helper()
 	w.cancel()

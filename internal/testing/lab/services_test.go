@@ -209,7 +209,7 @@ func (s *story) serves(t *testing.T, on *Host) {
 	}
 }
 
-// calls are the starts and stops that the scripts of a host were called for.
+// calls returns the start and stop calls that a host's scripts have received.
 func calls(t *testing.T, h *Host) string {
 	t.Helper()
 	return run(t, h, "sh", "-c", "grep -v status /var/log/scripts")
@@ -276,7 +276,7 @@ func watchAddress(t *testing.T, ip string) *addressWatch {
 	return w
 }
 
-// add notes who has answered a question.
+// add records which hosts answered one request.
 func (w *addressWatch) add(heard []string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -302,7 +302,7 @@ func (w *addressWatch) gap() time.Duration {
 	return longest.Round(10 * time.Millisecond)
 }
 
-// check wants that no two hosts have ever answered.
+// check fails the test if two hosts ever answered the same request.
 func (w *addressWatch) check(t *testing.T) {
 	t.Helper()
 	w.end()

@@ -59,12 +59,12 @@ func TestSoak(t *testing.T) {
 	t.Logf("%d rounds, an administrator had to help %d times", n, s.hands)
 }
 
-// logf notes what happens, with the time since the beginning.
+// logf logs a message with the time since the start of the run.
 func (s *soak) logf(format string, args ...any) {
 	s.t.Logf("%s +%.1fs %s", time.Now().UTC().Format("15:04:05.000"), time.Since(s.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// form makes the cluster and starts the machines.
+// form starts the cluster and its VMs.
 func (s *soak) form() {
 	s.t.Helper()
 	s.version = 1
@@ -89,8 +89,8 @@ func (s *soak) form() {
 	s.calm()
 }
 
-// text is cluster.conf: each machine has a home and goes to the next host when
-// that is away. With the version something changes that a service can feel.
+// text returns cluster.conf. Each VM has a preferred host, and fails over to the next host.
+// Each version changes a setting that affects a service.
 func (s *soak) text(version int) string {
 	var nodes, devices, domains, vms strings.Builder
 	for i, h := range s.Hosts {

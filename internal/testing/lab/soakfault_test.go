@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// round does one thing to the cluster, or two at about the same time.
+// round performs one fault or request, or two at about the same time.
 func (s *soak) round(n int) {
 	what, do := s.harm(true)
 	if s.rng.IntN(2) == 0 {
@@ -27,7 +27,7 @@ func (s *soak) round(n int) {
 	wg.Wait()
 }
 
-// upTo draws a time.
+// upTo returns a random duration.
 func (s *soak) upTo(limit time.Duration) time.Duration {
 	return time.Duration(s.rng.Float64() * float64(limit)).Round(10 * time.Millisecond)
 }
@@ -194,22 +194,23 @@ func (s *soak) surroundings(h *Host) (string, func()) {
 	}
 }
 
-// note says what could not be done: the host has just lost its power, perhaps.
+// note logs a failed operation. The host may just have lost power.
 func (s *soak) note(err error) {
 	if err != nil {
 		s.logf("  %v", err)
 	}
 }
 
-// request is an administrator's. It may fail; what counts is what follows.
+// request issues an administrator's request. The request may fail, because only the resulting
+// state is checked.
 func (s *soak) request(h *Host, argv ...string) int {
 	out := s.ask(h, 2*time.Minute, argv...)
 	s.logf("  %s# %s: exit status %d: %s", h.Name, out.Command, out.Exit, strings.TrimSpace(strings.ReplaceAll(out.Stdout+out.Stderr, "\n", " ")))
 	return out.Exit
 }
 
-// update pushes another file, and in one of two cases kills the cmand of some
-// host or ccs_tool meanwhile.
+// update pushes a new cluster.conf. In half of the cases it kills ccs_tool or some host's
+// cmand during the update.
 func (s *soak) update(h *Host) (string, func()) {
 	victim, after, harm := s.Hosts[s.rng.IntN(3)], s.upTo(400*time.Millisecond), s.rng.IntN(2) == 0
 	what := "a file is pushed by " + h.Name

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// switchFaults are things to do to the power switch of h while h has to be
-// fenced. A switch that says what is not so can be found out only by the ring:
-// if the victim had left it too, no member could know. So nothing else happens
-// while one lies or cuts another host, and the victim's corosync keeps running.
+// switchFaults lists the faults of h's BMC while h must be fenced. Only the corosync
+// membership can reveal a false report, so no member could detect it if the victim had left
+// too. While a BMC lies or is miswired, no other fault is injected and the victim's corosync
+// keeps running.
 func (s *soak) switchFaults(h, o *Host, alone bool) []func() (string, func()) {
 	ctx := s.t.Context()
 	faults := []func() (string, func()){

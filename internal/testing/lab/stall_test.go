@@ -146,7 +146,7 @@ func (r *stallRig) stall(t *testing.T, do func(*testing.T), limit time.Duration,
 	}
 }
 
-// home brings back what has been migrated away.
+// home moves the migrated VMs back.
 func (r *stallRig) home(t *testing.T) {
 	for guest, home := range map[string]*Host{"vm1": r.host1, "vm2": r.host2} {
 		service := "vm:" + guest
@@ -184,7 +184,7 @@ func (r *stallRig) restart(t *testing.T) {
 	})
 }
 
-// move asks for a migration away, and one to host1, which may fail.
+// move requests a migration away from host1 and one to host1. The requests may fail.
 func (r *stallRig) move(t *testing.T) {
 	for guest, to := range map[string]*Host{"vm1": r.host2, "vm2": r.host1} {
 		out := try(t, r.host2, "clusvcadm", "-M", "vm:"+guest, "-m", to.ClusterName())

@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// The article's shared storage: one iSCSI target on the public link with a unit
-// for each of six machines. The hosts' QEMU is its own initiator.
+// The article's shared storage is one iSCSI target on the public link, with a LUN for each of
+// six VMs. QEMU itself is the initiator.
 const (
 	storageName = "storage.example.com"
-	targetName  = "iqn.2010-02.com.example:vg-cluster" // a target's name has no underscore
+	targetName  = "iqn.2010-02.com.example:vg-cluster" // a target name cannot contain an underscore
 	units       = 6
 	unitSize    = 64 << 20
 )
 
 var storageAddress = links[Public].prefix + "10"
 
-// startStorage starts tgtd(8) and tells it of its units.
+// startStorage starts tgtd(8) and configures its LUNs.
 func (l *Lab) startStorage(ctx context.Context) error {
 	dir := filepath.Join(rackDir, "storage")
 	for _, d := range []string{dir, "/run/tgtd"} { // tgtd's control socket is in the latter
@@ -69,7 +69,7 @@ func tgtadm(ctx context.Context, op, mode string, args ...string) error {
 	return nil
 }
 
-// awaitSocket waits until something answers on the UNIX socket.
+// awaitSocket waits until the UNIX socket accepts a connection.
 func awaitSocket(ctx context.Context, path string, limit time.Duration) error {
 	for deadline := time.Now().Add(limit); ; {
 		conn, err := net.Dial("unix", path)
@@ -87,7 +87,7 @@ func awaitSocket(ctx context.Context, path string, limit time.Duration) error {
 	}
 }
 
-// disk is the guest's virtio disk; empty for unit 0.
+// disk returns the XML of the guest's virtio disk, or "" for unit 0.
 func disk(unit int) string {
 	if unit == 0 {
 		return ""

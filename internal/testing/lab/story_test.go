@@ -13,7 +13,7 @@ import (
 
 const confFile = "/etc/cluster/cluster.conf"
 
-// programs are the installed commands, as `make build` left them.
+// programs returns the paths of the commands that `make build` built.
 func programs(t testing.TB) []string {
 	t.Helper()
 	var paths []string
@@ -27,13 +27,13 @@ func programs(t testing.TB) []string {
 	return paths
 }
 
-// story is the article's cluster on its way through the steps, which follow
-// one another: each begins where the last one ended.
+// story is the article's cluster during a sequence of steps. Each step starts in the state
+// that the previous step left.
 type story struct {
 	*Lab
 	host1, host2 *Host
 	version      int
-	watches      map[string]*Watch // by guest, from its first start to the end
+	watches      map[string]*Watch // by guest; each runs from the guest's first start until the test ends
 }
 
 func TestStory(t *testing.T) {
@@ -68,7 +68,7 @@ func TestStory(t *testing.T) {
 	}
 	for _, step := range steps {
 		if !t.Run(step.fact, func(t *testing.T) { step.do(s, t) }) {
-			t.FailNow() // the next would begin from nowhere
+			t.FailNow() // the next step depends on this one
 		}
 	}
 	for guest := range s.watches {
@@ -76,8 +76,7 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// configure writes a newer article configuration on host1 and lets ccs_tool
-// carry it to all.
+// configure writes a newer article configuration on host1 and distributes it with ccs_tool.
 func (s *story) configure(t *testing.T, a Article) {
 	t.Helper()
 	s.version++
@@ -173,7 +172,7 @@ func (s *story) enable(t *testing.T) {
 		}
 		eventually(t, 60*time.Second, guest+" counts on "+h.Name, counts(t, h, guest))
 	}
-	// Any user may look; one that may not act gets the original's message.
+	// Any user may read the status. A user who may not act gets the RHCS message.
 	nobody := []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"}
 	if text := run(t, s.host1, append(nobody, "clustat")...); !strings.Contains(text, " vm:vm1 ") {
 		t.Errorf("clustat shows an ordinary user\n%s", text)
@@ -215,8 +214,8 @@ func (s *story) migrate(t *testing.T) {
 	t.Logf("the longest pause between two ticks was %s", pause)
 }
 
-// newListener watches host2's TCP ports until stop and names one that was not
-// there before.
+// newListener polls host2's listening TCP ports until stop, and reports a port that is not in
+// before.
 func (s *story) newListener(before []int, stop <-chan struct{}) string {
 	known := map[int]bool{}
 	for _, p := range before {

@@ -11,18 +11,18 @@ import (
 	"time"
 )
 
-// stubDisk is a fake: of a shared disk it is only the persistent reservations,
-// without any data to protect. fence_scsi asks it through a script in place of
-// sg_persist(8) and sg_turs(8); it knows the asking host by its address, and
-// answers as SPC-3 and sg_persist 1.46 do for type 5 (write exclusive,
-// registrants only). It can refuse a host, as a broken path to the disk would.
+// stubDisk fakes the persistent reservations of a shared disk. It stores no data. fence_scsi
+// reaches it through a script that replaces sg_persist(8) and sg_turs(8). The stub identifies
+// a host by its address, and responds as SPC-3 and sg_persist 1.46 do for type 5 (write
+// exclusive, registrants only). It can fail a host's requests, to simulate a broken path to
+// the disk.
 type stubDisk struct {
 	l net.Listener
 
 	mu      sync.Mutex
-	keys    map[string]string // of those registered, by host
-	holder  string            // of the reservation; empty: none
-	refused map[string]bool   // by host: whatever it asks fails
+	keys    map[string]string // registered keys, by host
+	holder  string            // host that holds the reservation, or empty
+	refused map[string]bool   // hosts whose requests all fail
 	log     []string          // "host1: -n -o -I -S 1234 -d /root/disk", in order
 }
 
@@ -32,8 +32,8 @@ const (
 	stubTurs    = "/root/sg_turs"
 )
 
-// stubScript asks the stub: a line with the arguments goes there, a line with
-// the exit status comes back, and what is to be printed.
+// stubScript is the stub's client. It sends one line with the arguments, and receives a line
+// with the exit status, followed by the output.
 const stubScript = `#!/bin/bash
 # A fake of ${0##*/}: it asks the test's stub of a disk.
 exec 3<>/dev/tcp/%s && echo "${0##*/} $*" >&3 && read -r status <&3 && cat <&3 && exit "$status"
@@ -41,7 +41,8 @@ echo "no answer from the disk" >&2
 exit 15
 `
 
-// newStubDisk makes the disk, at the storage's address, and puts it into hosts.
+// newStubDisk starts the stub at the storage address, and installs its script and device on
+// hosts.
 func newStubDisk(t *testing.T, hosts []*Host) *stubDisk {
 	t.Helper()
 	l, err := net.Listen("tcp", storageAddress+":0")
@@ -62,7 +63,7 @@ func newStubDisk(t *testing.T, hosts []*Host) *stubDisk {
 	t.Cleanup(func() { l.Close(); wg.Wait() })
 	script := fmt.Sprintf(stubScript, strings.Replace(l.Addr().String(), ":", "/", 1))
 	for _, h := range hosts {
-		run(t, h, "mknod", stubDevice, "b", "7", "200") // fence_scsi looks whether it is a block device
+		run(t, h, "mknod", stubDevice, "b", "7", "200") // fence_scsi requires a block device
 		for _, path := range []string{stubPersist, stubTurs} {
 			if err := h.WriteFile(path, script, 0o755); err != nil {
 				t.Fatal(err)
@@ -95,10 +96,10 @@ const (
 	sgOther    = 99
 )
 
-// answer does what a host asks: its exit status, and what is printed.
+// answer executes a host's request, and returns the exit status and the output.
 func (d *stubDisk) answer(host string, words []string) (int, string) {
 	program, args := words[0], words[1:]
-	value := func(option string) string { // of the option, empty: it is not given
+	value := func(option string) string { // returns "" if the option is absent
 		if i := slices.Index(args, option); i >= 0 && i+1 < len(args) {
 			return args[i+1]
 		}
@@ -131,7 +132,7 @@ func (d *stubDisk) answer(host string, words []string) (int, string) {
 	case slices.Contains(args, "-I"):
 		d.keys[host] = value("-S")
 		return 0, ""
-	case d.keys[host] == "" || d.keys[host] != value("-K"): // of all that follows
+	case d.keys[host] == "" || d.keys[host] != value("-K"): // all later actions require the registered key
 		return sgConflict, ""
 	case slices.Contains(args, "-R") && d.holder != "" && d.holder != host:
 		return sgConflict, ""
@@ -152,7 +153,7 @@ func (d *stubDisk) answer(host string, words []string) (int, string) {
 	return sgSyntax, ""
 }
 
-// registered are the hosts that may write, sorted.
+// registered returns the hosts that may write, sorted.
 func (d *stubDisk) registered() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -164,21 +165,21 @@ func (d *stubDisk) registered() string {
 	return strings.Join(hosts, " ")
 }
 
-// key is what the host is registered with.
+// key returns the host's registered key.
 func (d *stubDisk) key(h *Host) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.keys[h.Name]
 }
 
-// refuse has all that the host asks fail from now on, or no more.
+// refuse sets whether all requests of the host fail.
 func (d *stubDisk) refuse(h *Host, refused bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.refused[h.Name] = refused
 }
 
-// asked returns the service actions since that many, and how many there are.
+// asked returns the logged service actions from index after, and the length of the log.
 func (d *stubDisk) asked(after int) ([]string, int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// Switch is how a host's power switches do their work. The zero Switch is sound;
-// whatever else is set, the host keeps the power that it has.
+// Switch injects faults into a host's BMCs. The zero Switch works correctly. With Mute, Lies
+// or Cuts, the BMCs do not change the host's own power.
 type Switch struct {
-	Mute bool  // it answers nothing of use
-	Lies bool  // it reports success, and does nothing
-	Cuts *Host // it was wired to this host by mistake; nil: to its own
+	Mute bool  // every request fails
+	Lies bool  // requests report success and have no effect
+	Cuts *Host // the BMC is miswired to this host; nil means its own host
 
-	OnDelay time.Duration // from the request to switch on until the host has power
+	OnDelay time.Duration // delay between a power-on request and the power-on
 }
 
-// supply is one of a host's power supplies, or what its switch claims of it.
+// supply is the actual and the reported state of one power supply.
 type supply struct {
 	on        bool
-	commanded bool // what a switch that lies was told last
+	commanded bool // the state that a lying BMC reports: the last one requested
 }
 
-// SetSwitch changes how the host's power switches work from now on.
+// SetSwitch sets the behavior of the host's BMCs.
 func (h *Host) SetSwitch(s Switch) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -35,11 +35,11 @@ func (h *Host) SetSwitch(s Switch) {
 	}
 }
 
-// switched does what a switch of the host is told: get power, set power 0, set
-// power 1. It answers power:0 or power:1, or why not.
+// switched executes a request to one of the host's BMCs: get power, set power 0 or set power
+// 1. It returns power:0, power:1 or an error message.
 //
-// Off returns when nothing of a host is left that is dark now. On returns at
-// once, with power; the boot continues by itself, as on real hardware.
+// If a power-off cuts the last supply, it returns when no process of the host is left. A
+// power-on returns at once, and the boot continues in the background, as on real hardware.
 func (h *Host) switched(number int, asked string) string {
 	h.mu.Lock()
 	wiring := h.wiring
@@ -94,14 +94,14 @@ func (h *Host) powered() bool {
 	return slices.ContainsFunc(h.supplies, func(s supply) bool { return s.on })
 }
 
-// setSupplies switches all of them. The caller holds mu.
+// setSupplies switches all power supplies on or off. The caller holds mu.
 func (h *Host) setSupplies(on bool) {
 	for i := range h.supplies {
 		h.supplies[i].on = on
 	}
 }
 
-// unsupply switches a supply off; with the last one the host goes dark.
+// unsupply switches a supply off. The host loses power with its last supply.
 func (h *Host) unsupply(number int) error {
 	h.mu.Lock()
 	h.supplies[number-1].on = false
@@ -113,7 +113,7 @@ func (h *Host) unsupply(number int) error {
 	return nil
 }
 
-// supply switches a supply on; with the first one the host boots.
+// supply switches a supply on. The host boots if it had no power.
 func (h *Host) supply(number int) {
 	h.mu.Lock()
 	h.supplies[number-1].on = true
@@ -142,8 +142,8 @@ func (h *Host) supplyAfter(delay time.Duration, number int) {
 	})
 }
 
-// AnswerOnly has the host's power switches answer only one host from now on,
-// through its boots; nil: all hosts again.
+// AnswerOnly makes the host's BMCs respond only to the given host. The restriction persists
+// across boots. A nil host removes it.
 func (h *Host) AnswerOnly(ctx context.Context, only *Host) error {
 	table := "table inet switch-" + h.Name
 	rules := table + "\ndelete " + table + "\n"

@@ -41,7 +41,7 @@ type reader struct {
 	wrong  []string
 }
 
-// read begins to read as fast as it can.
+// read starts reading in a tight loop.
 func read(t *testing.T, hosts []*Host, first string) *reader {
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &reader{hosts: hosts, cancel: cancel, done: make(chan struct{}), known: map[string]int{first: 1}, latest: map[*Host]int{}}
@@ -61,7 +61,7 @@ func read(t *testing.T, hosts []*Host, first string) *reader {
 	return r
 }
 
-// add makes a text one that may be read from now on.
+// add adds a text to those that a read may return.
 func (r *reader) add(text string, version int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,7 +86,7 @@ func (r *reader) note(h *Host, text string, err error) {
 	}
 }
 
-// stop ends the reading and reports what it saw.
+// stop stops the reader and reports its results.
 func (r *reader) stop(t *testing.T) {
 	r.cancel()
 	<-r.done

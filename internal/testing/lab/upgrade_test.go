@@ -118,7 +118,7 @@ func previousCmand(t *testing.T) string {
 	return filepath.Join(dir, "bin/cmand")
 }
 
-// install puts a cmand in the place of the host's, which may run.
+// install replaces the host's cmand binary, even while it is running.
 func (s *story) install(t *testing.T, h *Host, cmand string) {
 	t.Helper()
 	program, err := os.ReadFile(cmand)
@@ -175,8 +175,8 @@ func cutAfter(text, end string) string {
 	return before
 }
 
-// startUnit starts cmand as systemd would: it can ask what it is to end for, and hears
-// that it is restarted.
+// startUnit starts cmand as systemd would. cmand can query why it is being stopped, and the
+// answer is a restart.
 func (s *story) startUnit(t *testing.T, h *Host) {
 	t.Helper()
 	if err := h.WriteFile("/root/systemctl", "#!/bin/sh\n[ $1 != list-jobs ] || echo 1 cmand.service restart running\n", 0o755); err != nil {
@@ -185,7 +185,7 @@ func (s *story) startUnit(t *testing.T, h *Host) {
 	shell(t, h, "PATH=/root:$PATH NOTIFY_SOCKET=/root/notify setsid /usr/sbin/cmand </dev/null >>/var/log/cmand.log 2>&1 &")
 }
 
-// endUnit ends that cmand as a restart does.
+// endUnit stops the cmand of startUnit, as a restart of the unit does.
 func (s *story) endUnit(t *testing.T, h *Host) {
 	t.Helper()
 	h.Signal(syscall.SIGTERM, Named("cmand"))

@@ -15,14 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ImageDir is the folder that images.sh fills: host1.img to host3.img, their
-// kernel, the key that both let in as root, and vm1.qcow2, a machine's disk.
+// ImageDir is the directory that images.sh fills. It holds host1.img to host3.img, their
+// kernel, the SSH key for root logins, and the VM disk vm1.qcow2.
 func ImageDir(release string) string { return filepath.Join(cacheDir, release) }
 
-// NewDebian is [New] with up to three hosts that are a Debian release as packaged, with systemd:
-// virtual machines, or containers, which have no AppArmor and boot in seconds. Of a
-// Host's methods those that read and write its files, and [Host.Start], are for the
-// other kind.
+// NewDebian is [New] with up to three hosts that run a stock Debian release with systemd. The
+// hosts are VMs or containers. Containers have no AppArmor and boot in seconds. [Host.Start]
+// and the methods that read and write a host's files do not work on these hosts.
 func NewDebian(ctx context.Context, release string, hosts int, containers bool) (*Lab, error) {
 	const slowdown = 3
 	clock, err := newSlowClock(slowdown)
@@ -38,7 +37,7 @@ func NewDebian(ctx context.Context, release string, hosts int, containers bool) 
 			if h.container = containers; containers {
 				continue
 			}
-			h.dir = l.Logs // a memory file system is no place for its disk
+			h.dir = l.Logs // keep the host's disk off tmpfs
 			if out, err := exec.CommandContext(ctx, "qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", h.image, h.disk()).CombinedOutput(); err != nil {
 				return fmt.Errorf("%s: no disk: %v: %s", h.Name, err, out)
 			}
@@ -55,8 +54,8 @@ func NewDebian(ctx context.Context, release string, hosts int, containers bool) 
 
 const sshConfigFile = rackDir + "/ssh_config"
 
-// virtualHostSSH is how an administrator's ssh reaches the hosts. One connection
-// serves all commands: a login takes an emulated host seconds.
+// virtualHostSSH is the administrator's SSH configuration for the hosts. All commands share
+// one connection, because a login to an emulated host takes seconds.
 const virtualHostSSH = `Host host1
 	HostName %[1]s11
 Host host2
@@ -76,11 +75,12 @@ Host *
 	ControlPersist yes
 `
 
-// disk has what the host wrote; the image below it stays unchanged.
+// disk is the path of the overlay that holds the host's writes. The base image stays
+// unchanged.
 func (h *Host) disk() string { return filepath.Join(h.dir, h.Name+".qcow2") }
 
-// KVM reports whether virtual machines run at their processor's speed here. Some clouds
-// have the device, and a processor on which no stock kernel boots behind it.
+// KVM reports whether VMs can use hardware virtualization here. Some clouds provide /dev/kvm,
+// but no stock kernel boots on it.
 func KVM() bool {
 	cpu, _ := os.ReadFile("/proc/cpuinfo")
 	return unix.Access("/dev/kvm", unix.R_OK|unix.W_OK) == nil && regexp.MustCompile(`\b(vmx|svm)\b`).Match(cpu)
@@ -89,7 +89,8 @@ func KVM() bool {
 // virtualHostNICs is the number of NICs of a virtual host: two on each network, for bonds.
 const virtualHostNICs = 2 * len(links)
 
-// startVirtualHost lays the cables and starts QEMU, in the place of process 1.
+// startVirtualHost creates the network links and starts QEMU, which replaces the lab's process
+// 1.
 func (h *Host) startVirtualHost(ctx context.Context) error {
 	h.unplug()
 	args := []string{
@@ -130,7 +131,7 @@ func (h *Host) startVirtualHost(ctx context.Context) error {
 	return nil
 }
 
-// began notes what the host runs in, and tidies up when that has ended.
+// began records cmd as the process that runs the host, and calls tidy when it has exited.
 func (h *Host) began(cmd *exec.Cmd, tidy func()) {
 	dead := make(chan struct{})
 	h.mu.Lock()
@@ -138,14 +139,14 @@ func (h *Host) began(cmd *exec.Cmd, tidy func()) {
 	h.mu.Unlock()
 	go func() {
 		_ = cmd.Wait()
-		_ = exec.Command("ssh", "-F", sshConfigFile, "-O", "exit", h.Name).Run() // the way in of this boot
+		_ = exec.Command("ssh", "-F", sshConfigFile, "-O", "exit", h.Name).Run() // close this boot's shared SSH connection
 		tidy()
 		close(dead)
 	}()
 }
 
-// boost is what an emulated kernel is spared: each change of page tables that
-// keeps a real processor from leaking costs an emulated one its translations.
+// boost returns kernel options that speed up an emulated host. The CPU mitigations change page
+// tables, and each change makes the emulator discard its translations.
 func (h *Host) boost() string {
 	if KVM() {
 		return ""
@@ -153,7 +154,7 @@ func (h *Host) boost() string {
 	return "mitigations=off init_on_alloc=0 norandmaps cryptomgr.notests no_timer_check nowatchdog quiet tsc=reliable" + h.lab.clock.kernelOption()
 }
 
-// ssh is argv on the host, as an administrator runs it from elsewhere.
+// ssh returns a command that runs argv on the host over SSH, as an administrator would.
 func (h *Host) ssh(ctx context.Context, argv []string) *exec.Cmd {
 	quoted := make([]string, len(argv))
 	for i, a := range argv {
@@ -162,8 +163,8 @@ func (h *Host) ssh(ctx context.Context, argv []string) *exec.Cmd {
 	return exec.CommandContext(ctx, "ssh", "-F", sshConfigFile, h.Name, strings.Join(quoted, " "))
 }
 
-// Administrator is a shell command beside the hosts, run in dir; its ssh and scp
-// reach them as root.
+// Administrator returns a shell command that runs in dir, outside the hosts. Its ssh and scp
+// log in to the hosts as root.
 func (l *Lab) Administrator(ctx context.Context, dir, command string) *exec.Cmd {
 	const reach = "ssh() { command ssh -F " + sshConfigFile + ` "$@"; }; scp() { command scp -F ` + sshConfigFile + ` "$@"; }; `
 	cmd := exec.CommandContext(ctx, "bash", "-c", reach+command)
@@ -171,10 +172,10 @@ func (l *Lab) Administrator(ctx context.Context, dir, command string) *exec.Cmd 
 	return cmd
 }
 
-// Await waits until the host's sshd lets root in and systemd has started all.
+// Await waits until root can log in over SSH and systemd has finished booting.
 func (h *Host) Await(ctx context.Context) error {
 	for {
-		// Degraded is for the tests to judge.
+		// The tests decide whether the state "degraded" is a failure.
 		out, err := h.Run(ctx, "systemctl", "is-system-running", "--wait")
 		state := strings.TrimSpace(out.Stdout)
 		switch {

@@ -14,15 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Volume is a disk that all hosts reach, under /dev/mapper. Each has a device of its
-// own for it, so that the kernel, which they share, takes them for several: a file
-// system that two of them mount is damaged as it would be.
+// Volume is a disk that all hosts share, under /dev/mapper. Each host has its own loop device
+// for it, so their common kernel treats it as separate disks. A file system that two hosts
+// mount is thus corrupted, as on real shared storage.
 type Volume struct {
 	Name string // /dev/mapper/<Name>
 	file string
 }
 
-// AddVolume gives hosts that are off an empty disk of so many bytes.
+// AddVolume adds an empty disk of size bytes to the hosts, which must be off.
 func (l *Lab) AddVolume(ctx context.Context, name string, size int64) (*Volume, error) {
 	v := &Volume{Name: name, file: filepath.Join(rackDir, name+".img")}
 	if err := errors.Join(os.WriteFile(v.file, nil, 0o600), os.Truncate(v.file, size)); err != nil {
@@ -40,10 +40,10 @@ func (l *Lab) AddVolume(ctx context.Context, name string, size int64) (*Volume, 
 	return v, nil
 }
 
-// attached is a volume at a host.
+// attached is a volume's attachment to one host.
 type attached struct {
 	*Volume
-	device string // of the machine: /dev/loop0
+	device string // loop device of the test machine, such as /dev/loop0
 }
 
 func (a attached) number() (uint64, error) {
@@ -54,7 +54,7 @@ func (a attached) number() (uint64, error) {
 	return st.Rdev, nil
 }
 
-// attach makes the devices that the kernel finds at a boot.
+// attach creates the host's volume devices at boot.
 func (h *Host) attach() error {
 	for _, a := range h.volumes {
 		number, err := a.number()
@@ -72,7 +72,7 @@ func (h *Host) attach() error {
 	return nil
 }
 
-// detach gives the machine its devices back.
+// detach releases the host's loop devices.
 func (h *Host) detach() error {
 	var failed []error
 	for _, a := range h.volumes {
@@ -84,9 +84,9 @@ func (h *Host) detach() error {
 	return errors.Join(failed...)
 }
 
-// cutVolumes has the volumes that the host has mounted lose what was not written
-// yet: the end of the host's processes alone would unmount them cleanly. What it
-// returns is to be called when the host is dead.
+// cutVolumes discards the unwritten data of the host's mounted volumes, as a power cut does.
+// Killing the host's processes would only unmount them cleanly. The caller must call after
+// once the host is dead.
 func (h *Host) cutVolumes() (after func() error, err error) {
 	var marks []mark
 	after = func() error {
@@ -102,7 +102,7 @@ func (h *Host) cutVolumes() (after func() error, err error) {
 	proc := fmt.Sprintf("/proc/%d/", h.init.Process.Pid)
 	mounts, err := os.ReadFile(proc + "mountinfo")
 	if err != nil {
-		return after, nil // it has just died
+		return after, nil // the host has just died
 	}
 	for _, a := range h.volumes {
 		number, err := a.number()
@@ -129,8 +129,8 @@ func (h *Host) cutVolumes() (after func() error, err error) {
 	return after, nil
 }
 
-// shutdown ends a file system where it stands, without another write to its disk or
-// journal (EXT4_IOC_SHUTDOWN).
+// shutdown stops a file system at once, without another write to its disk or journal
+// (EXT4_IOC_SHUTDOWN).
 func shutdown(mountpoint string) error {
 	dir, err := os.Open(mountpoint)
 	if err != nil {
@@ -147,13 +147,13 @@ func shutdown(mountpoint string) error {
 	return nil
 }
 
-// mark is the block in which a host says that it has an ext4 file system mounted
-// (mmp). The kernel, which outlives the host, would write there that it was
-// unmounted.
+// mark is a copy of ext4's multiple mount protection (MMP) block, which shows that a host has
+// the file system mounted. The kernel outlives the host, and would record a clean unmount
+// there.
 type mark struct {
 	at    attached
 	from  int64
-	block []byte // nil: the file system has none
+	block []byte // nil if the file system has no MMP block
 }
 
 func (a attached) mark() (mark, error) {
@@ -177,10 +177,10 @@ func (a attached) mark() (mark, error) {
 	return m, err
 }
 
-// restore waits until the kernel has done with the file system.
+// restore waits until the kernel has released the file system, and writes the block back.
 func (m mark) restore() error {
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		device, err := os.OpenFile(m.at.device, os.O_RDONLY|unix.O_EXCL, 0) // not while it is mounted
+		device, err := os.OpenFile(m.at.device, os.O_RDONLY|unix.O_EXCL, 0) // fails while the device is mounted
 		if err == nil {
 			device.Close()
 			break

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Seen is a tick, where and when it was seen.
+// Seen is a tick with the host and the time at which it was observed.
 type Seen struct {
 	Tick
 	Host string
 	At   time.Time
 }
 
-// Watch looks at a guest's consoles on all hosts.
+// Watch polls a guest's consoles on all hosts.
 type Watch struct {
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -27,8 +27,7 @@ type Watch struct {
 	err  error
 }
 
-// Watch notes each tick of the guest from now on, on whichever host, within
-// 20 ms of its coming.
+// Watch starts recording the guest's ticks on all hosts. Each tick is recorded within 20 ms.
 func (l *Lab) Watch(guest string) *Watch {
 	ctx, cancel := context.WithCancel(l.ctx)
 	w := &Watch{cancel: cancel, done: make(chan struct{})}
@@ -70,9 +69,9 @@ func (w *Watch) run(ctx context.Context, tails []*tail) {
 	}
 }
 
-// add takes what one look at all consoles found, whichever was read first: the
-// boot that was seen last continues before another begins, and a boot that
-// changed hosts between two looks is put in its own order.
+// add records the ticks from one poll of all consoles, regardless of the order in which they
+// were read. Ticks of the last observed boot come before those of a new boot. Ticks of a boot
+// that migrated between two polls are sorted by sequence number.
 func (w *Watch) add(batch []Seen, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -94,14 +93,14 @@ func (w *Watch) add(batch []Seen, err error) {
 	w.err = errors.Join(w.err, err)
 }
 
-// Seen returns what was seen so far, in the order of its coming.
+// Seen returns the ticks recorded so far, in order of arrival.
 func (w *Watch) Seen() ([]Seen, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.seen), w.err
 }
 
-// Last is the latest tick that was seen; zero before the first.
+// Last returns the latest recorded tick, or the zero value if there is none.
 func (w *Watch) Last() Seen {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,14 +110,14 @@ func (w *Watch) Last() Seen {
 	return w.seen[len(w.seen)-1]
 }
 
-// Stop ends the watch and returns all that it saw.
+// Stop stops the watch and returns all recorded ticks.
 func (w *Watch) Stop() ([]Seen, error) {
 	w.cancel()
 	<-w.done
 	return w.Seen()
 }
 
-// tail reads on in a file that may come later.
+// tail follows a file, which need not exist yet.
 type tail struct {
 	host, path string
 	offset     int64

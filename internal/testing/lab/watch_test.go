@@ -10,12 +10,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// secondRun returns the index of the first tick that shows a guest in two
-// places, or -1: a boot that ended speaks again, or a number comes twice.
+// secondRun returns the index of the first tick that shows the guest active on two hosts, or
+// -1. Such a tick belongs to an earlier boot, or repeats a sequence number.
 //
-// QEMU's emulation has been seen to lose a store in the last moment of a
-// migration: then the target repeats the source's last number, once, and the
-// source is silent. Two that run would both count from there.
+// QEMU's emulation can lose a store at the end of a migration. The target then repeats the
+// source's last number once, and the source prints nothing more. That is tolerated, because
+// two running copies would both keep counting.
 func secondRun(seen []Seen) int {
 	ended, repeated := map[string]bool{}, false
 	for i := 1; i < len(seen); i++ {
