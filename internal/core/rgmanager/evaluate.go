@@ -109,7 +109,19 @@ func (m *Manager) considerRivals(s *service) {
 	if len(m.exclusive) == 0 {
 		return
 	}
-	m.later(func() {
-		m.considerThose(func(o *service) bool { return o != s && (s.conf.Exclusive > 0 || o.conf.Exclusive > 0) })
-	})
+	m.later(func() { m.considerThose(s.rivals) })
+}
+
+// startRivals is called when a job of s has ended. It starts the services that the exclusive rule has kept off a node
+// that s may have left. A service that an administrator has stopped stays stopped.
+func (m *Manager) startRivals(s *service) {
+	if m.protocol < featureExclusiveFallback || len(m.exclusive) == 0 || s.Job != nil {
+		return
+	}
+	m.considerThose(func(o *service) bool { return s.rivals(o) && m.startOwed(o) })
+}
+
+// rivals reports whether the exclusive rule keeps two services apart.
+func (s *service) rivals(o *service) bool {
+	return o != s && (s.conf.Exclusive > 0 || o.conf.Exclusive > 0)
 }

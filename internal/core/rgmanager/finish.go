@@ -66,6 +66,7 @@ func (m *Manager) finished(s *service, j *job) {
 	if !unwanted && (j.Kind == leave || j.Kind == stop && j.Request == nil || again) {
 		m.consider(s, m.eligible())
 	}
+	m.startRivals(s)
 }
 
 // stays reports whether a service stays on a drained node after a job, because a move has failed and
