@@ -15,17 +15,13 @@ import (
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
 
 	"github.com/urfave/cli/v2"
 )
 
-const (
-	// deviceTime is how long the watchdog device waits for a keep-alive before it resets this node. The
-	// driver may round the value.
-	deviceTime = 10 * time.Second
-	// watchdogTime is the timeout for a request to the watchdog process.
-	watchdogTime = 20 * time.Second
-)
+// watchdogTime is the timeout for a request to the watchdog process.
+const watchdogTime = 20 * time.Second
 
 // watchdogProcess adapts package watchdog to the daemon's Watchdog interface. The watchdog process kills this
 // node's VMs when it is not fed.
@@ -111,7 +107,7 @@ func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 	defer cancel()
 	vms := daemon.VMNames(c)
 	armed, err := g.send(ctx, &watchdog.Config{
-		VMs: vms, Services: g.services, Timeout: c.InquorateTimeout, Device: g.device, DeviceTimeout: deviceTime,
+		VMs: vms, Services: g.services, Timeout: c.InquorateTimeout, Device: g.device, DeviceTimeout: c.WatchdogTimeout,
 	})
 	if err != nil {
 		return err
@@ -127,14 +123,17 @@ func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 }
 
 // armedTime returns how long the hardware watchdog may go unfed before it resets this host, or 0 if there is
-// no hardware watchdog.
+// no hardware watchdog. The peers learn it only when cmand joins, so it allows for a later rise of watchdog_timeout.
 func (g *watchdogProcess) armedTime() time.Duration {
 	if g == nil {
 		return 0
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.armed.DeviceTimeout
+	if !g.armed.Device {
+		return 0
+	}
+	return max(g.armed.DeviceTimeout, timing.DeviceTimeout)
 }
 
 // idle reports whether it is certain that no managed VM or service runs on this node. It returns true if g is

@@ -49,6 +49,8 @@ type Config struct {
 	// InquorateTimeout is <rm inquorate_timeout>, a Fangnetz extension. A node that still runs a VM this
 	// long after losing quorum resets itself. The default is 60 s.
 	InquorateTimeout time.Duration
+	// WatchdogTimeout is <rm watchdog_timeout>, a Fangnetz extension: the timeout of the watchdog device.
+	WatchdogTimeout time.Duration
 
 	// RememberState keeps the effect of enable, disable, freeze, drain and lock when all nodes reboot.
 	RememberState bool

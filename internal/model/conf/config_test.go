@@ -70,6 +70,7 @@ func TestArticle(t *testing.T) {
 		StatusPollInterval: 10 * time.Second,
 		Limits:             Limits{Starts: 4, Stops: 8, Migrations: 2},
 		InquorateTimeout:   time.Minute,
+		WatchdogTimeout:    10 * time.Second,
 		ShutdownPolicy:     "stop",
 		ShutdownTimeout:    5 * time.Minute,
 		Secrets:            got.Secrets, // TestSecretsAreHidden
@@ -115,6 +116,7 @@ func TestEverySettingIsRead(t *testing.T) {
 		StatusPollInterval: 3 * time.Second,
 		Limits:             Limits{Starts: 1, Stops: 2, Migrations: 3, MigrationsSet: true},
 		InquorateTimeout:   30 * time.Second,
+		WatchdogTimeout:    10 * time.Second,
 		ShutdownPolicy:     "migrate",
 		ShutdownTimeout:    90 * time.Second,
 		ShutdownTimeoutSet: true,

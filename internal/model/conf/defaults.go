@@ -1,6 +1,10 @@
 package conf
 
-import "time"
+import (
+	"time"
+
+	"fangnetz/internal/model/timing"
+)
 
 // settings holds the default attribute values of the cluster, of a node and of each service type.
 type settings struct {
@@ -34,6 +38,7 @@ func defaults() settings {
 			StatusPollInterval: 10 * time.Second, // docs/dev/rhcs/rgmanager.md, "Configuration of the rm section"
 			Limits:             Limits{Starts: 4, Stops: 8, Migrations: 2},
 			InquorateTimeout:   60 * time.Second,
+			WatchdogTimeout:    timing.DeviceTimeout,
 			ShutdownPolicy:     ShutdownStop,
 			ShutdownTimeout:    300 * time.Second,
 		},

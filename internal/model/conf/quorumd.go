@@ -40,6 +40,11 @@ type QuorumDisk struct {
 	Lease       time.Duration // how long a node keeps the disk's votes after its last heartbeat; at least VoteTimeout
 	SyncTimeout time.Duration // how long a new membership waits for the vote: the token timeout
 
+	// Witness is <quorumd witness>, a Fangnetz extension for pairs. The leases are 0 without it.
+	Witness   bool
+	LoneLease time.Duration // replaces Lease while a node holds the votes alone
+	RingLease time.Duration // see timing.RingLease
+
 	Heuristics       []Heuristic
 	HeuristicTimeout time.Duration
 	MinScore         int
@@ -107,6 +112,7 @@ func (r *reader) quorumDisk(root *etree.Element, c *Config) {
 	r.diskTimings(e, q, c.Totem.Token)
 	r.heuristics(e, q)
 	r.diskVotes(e, q, c)
+	r.witness(e, q, c)
 	c.QuorumDisk = q
 }
 

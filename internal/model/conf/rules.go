@@ -67,7 +67,8 @@ var clusterRules = []Rule{
 	{Element: "quorumd", In: "cluster", Meaning: "A quorum disk: a shared device whose votes go to one partition. It replaces two_node and needs node IDs from 1 to 16. See qdisk(5).", Children: "heuristic",
 		Attrs: []Attribute{
 			{"label", Text, "", "", "Label that mkqdisk wrote. All block devices are searched for it. It overrides device.", RHCS},
-			{"device", Text, "", "", "Path of the disk, the same on all nodes.", RHCS},
+			{"device", Text, "", "", "Path of the disk or file, the same on all nodes.", RHCS},
+			{"witness", Flag, "", "0", "The disk is the witness of a pair. A lone node keeps its vote through a restart of the storage, a node that has lost its network loses a split, and fence_watchdog needs less time. The witness votes only after both nodes have seen each other on it.", Extension},
 			{"votes", Number, "votes", "", "Votes of the disk. The default is one less than the number of nodes, so that a single node can keep quorum.", RHCS},
 			{"interval", Number, "s", "", "Time between heartbeats; at most a quarter of the token is used. The default is 1, or a tenth of the token if that is less.", RHCS},
 			{"tko", Number, "cycles", "", "Missed heartbeats after which a node is down; minimum 3. The default fills just under half of the token, and is at least 4.", RHCS},
@@ -156,6 +157,7 @@ var rmRules = []Rule{
 			{"log_level", Number, "", "", "Lowest syslog priority in rgmanager's log, from 0 (emerg) to 7 (debug). Overrides the logging element.", RHCS},
 			{"log_facility", Text, "", "", "Syslog facility of rgmanager's log. Overrides the logging element.", RHCS},
 			{"inquorate_timeout", Number, "s", "60", "Time after quorum loss at which a node that still runs a VM resets itself. VMs that libvirt has not stopped are killed after half of this time.", Extension},
+			{"watchdog_timeout", Number, "s", "10", "Timeout of the watchdog device, from 2 to 10. With a witness, the recovery after a loss of power waits for it.", Extension},
 			{"max_starts", Number, "VMs", "4", "Maximum concurrent starts per node.", Extension},
 			{"max_stops", Number, "VMs", "8", "Maximum concurrent stops per node.", Extension},
 			{"max_migrations", Number, "VMs", "", "Maximum concurrent migrations to or from a node. By default the limit is 2, and a VM with at most 1 GiB of memory counts as half.", Extension},

@@ -78,8 +78,11 @@ func with(t *testing.T, element, key, value string) *Config {
 
 // other is a value that an attribute does not have by itself.
 func other(a Attribute) string {
-	if a.Name == "quorum_dev_poll" {
+	switch a.Name {
+	case "quorum_dev_poll":
 		return "20000" // above the token
+	case "watchdog_timeout":
+		return "5" // the default is the maximum
 	}
 	for suffix, value := range map[string]string{"_facility": "daemon", "_priority": "err", "logfile": "/zz", "migration_network": "10.0.6.0/24"} {
 		if a.Kind == Text && strings.HasSuffix(a.Name, suffix) {
