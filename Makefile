@@ -82,7 +82,7 @@ FROM  ?= 1
 simulate: ## run SEEDS random cluster simulations, starting at seed FROM
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
 
-.PHONY: bench-status bench-migration bench-failover bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
+.PHONY: bench-status bench-migration bench-failover bench-cord bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
 bench: ## measure the figures of docs/performance.md, one benchmark at a time, as root
 	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci
@@ -93,6 +93,8 @@ bench-migration: deps-demo build ## measure live migration
 	$(LAB_BENCH) '^BenchmarkMigrationLatency$$' -benchtime 3x
 bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
+bench-cord: deps-bench build ## measure the failover after a pulled cord beside Pacemaker with sbd
+	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkPulledCord$$/$(ONLY)' -benchtime 1x || exit; done
 bench-fullhost: deps-bench build ## measure the drain and failover of a full node
 	$(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 bench-reboot: deps-bench build ## measure a rolling reboot beside Pacemaker

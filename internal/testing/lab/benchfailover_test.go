@@ -51,7 +51,7 @@ func failoverCluster(b *testing.B, token int, kind string) *Lab {
 		must(b, h.WriteFile("/usr/sbin/fence_timed", timedAgent, 0o755))
 	}
 	if kind == "pacemaker" {
-		pacemakerGuest(b, nodes, guest, token)
+		pacemakerGuest(b, nodes, guest, token, pacemakerWithBMC(nodes[1]))
 		return l
 	}
 	text := strings.ReplaceAll(pairConf(l, 1, token, quorum, `<vm name="vm2" autostart="0"/>`), "fence_ipmilan", "fence_timed")
@@ -67,8 +67,19 @@ func failoverCluster(b *testing.B, token int, kind string) *Lab {
 	return l
 }
 
+// pacemakerWithBMC returns a cluster that can power the victim off.
+func pacemakerWithBMC(victim *Host) pacemaker {
+	return pacemaker{
+		options: nvpairs("stonith-action=off"),
+		resources: `<primitive id="power" class="stonith" type="fence_timed"><instance_attributes id="power-settings">` +
+			nvpairs("ip="+victim.PowerAddress(), "username="+PowerUser, "password="+PowerPassword, "lanplus=1", "cipher=3", "pcmk_host_list="+victim.Name, "pcmk_host_argument=none") +
+			`</instance_attributes></primitive>`,
+	}
+}
+
 // pacemakerGuest runs the guest on the second node under Pacemaker, with the timers that cmand uses.
-func pacemakerGuest(b *testing.B, nodes []*Host, g Guest, token int) {
+// `p` has the fence device, which is named power.
+func pacemakerGuest(b *testing.B, nodes []*Host, g Guest, token int, p pacemaker) {
 	victim := nodes[1]
 	w := victim.lab.Watch(g.Name)
 	must(b, victim.Define(b.Context(), g))
@@ -77,17 +88,26 @@ func pacemakerGuest(b *testing.B, nodes []*Host, g Guest, token int) {
 		must(b, h.WriteFile("/root/guest.xml", definition, 0o644))
 	}
 	consensus := timing.DefaultConsensus(time.Duration(token)*time.Millisecond, len(nodes))
-	pacemaker{
-		totem:   fmt.Sprintf("token: %d\nconsensus: %d\ntoken_retransmits_before_loss_const: 10\n", token, consensus.Milliseconds()),
-		options: nvpairs("stonith-action=off", "startup-fencing=false"),
-		resources: `<primitive id="power" class="stonith" type="fence_timed"><instance_attributes id="power-settings">` +
-			nvpairs("ip="+victim.PowerAddress(), "username="+PowerUser, "password="+PowerPassword, "lanplus=1", "cipher=3", "pcmk_host_list="+victim.Name, "pcmk_host_argument=none") +
-			`</instance_attributes></primitive><primitive id="guest" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="guest-settings">` +
-			nvpairs("config=/root/guest.xml", "hypervisor=qemu:///system", "force_stop=true", "autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false") +
-			`</instance_attributes></primitive>`,
-		constraints: fmt.Sprintf(`<rsc_location id="l1" rsc="guest" node="%s" score="100"/><rsc_location id="l2" rsc="power" node="%[1]s" score="-INFINITY"/>`, victim.Name),
-	}.start(b, nodes, 2)
+	p.totem = fmt.Sprintf("token: %d\nconsensus: %d\ntoken_retransmits_before_loss_const: 10\n", token, consensus.Milliseconds())
+	p.options += nvpairs("startup-fencing=false")
+	p.resources += `<primitive id="guest" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="guest-settings">` +
+		nvpairs("config=/root/guest.xml", "hypervisor=qemu:///system", "force_stop=true", "autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false") +
+		`</instance_attributes></primitive>`
+	p.constraints = fmt.Sprintf(`<rsc_location id="l1" rsc="guest" node="%s" score="100"/><rsc_location id="l2" rsc="power" node="%[1]s" score="-INFINITY"/>`, victim.Name)
+	p.start(b, nodes, 2)
 	awaitTick(b, w, victim)
+}
+
+// awaitRecovery returns when libvirt has started vm2 on the survivor, after the power cut.
+func awaitRecovery(b *testing.B, survivor *Host, cut time.Time) (started time.Time) {
+	eventually(b, 3*time.Minute, "the guest starts on "+survivor.Name, func() string {
+		var err error
+		if started, err = survivor.Started("vm2"); err != nil || started.Before(cut) {
+			return fmt.Sprint("not started; error: ", err)
+		}
+		return ""
+	})
+	return started
 }
 
 func measureFailover(b *testing.B, l *Lab) {
@@ -95,14 +115,7 @@ func measureFailover(b *testing.B, l *Lab) {
 	must(b, survivor.Remove("/run/fence-times"))
 	cut := time.Now()
 	must(b, victim.PowerOff())
-	var started time.Time
-	eventually(b, 2*time.Minute, "the guest starts on "+survivor.Name, func() string {
-		var err error
-		if started, err = survivor.Started("vm2"); err != nil || started.Before(cut) {
-			return fmt.Sprint("not started; error: ", err)
-		}
-		return ""
-	})
+	started := awaitRecovery(b, survivor, cut)
 	events := slices.DeleteFunc(l.PowerEvents(cut), func(e PowerEvent) bool { return e.Host != victim.Name || e.At.After(started) })
 	if len(events) == 0 {
 		b.Fatal("the guest was started before its host was fenced")

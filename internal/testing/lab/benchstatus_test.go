@@ -47,8 +47,9 @@ func startPacemaker(b *testing.B, hosts []*Host, n int) {
 	pacemaker{options: nvpairs("stonith-enabled=false"), resources: resources.String()}.start(b, hosts, n)
 }
 
-// pacemaker is a cluster: lines of corosync.conf's totem section, and sections of the CIB.
-type pacemaker struct{ totem, options, resources, constraints string }
+// pacemaker is a cluster: lines of corosync.conf's totem section, sections of the CIB, and shell commands that run
+// between the starts of corosync and Pacemaker.
+type pacemaker struct{ totem, options, resources, constraints, prepare string }
 
 // nvpairs converts settings of the form name=value.
 func nvpairs(settings ...string) (xml string) {
@@ -83,6 +84,7 @@ func (p pacemaker) start(b *testing.B, hosts []*Host, n int) {
 			install -o hacluster -m 600 /root/cib.xml /var/lib/pacemaker/cib
 			install -d -o hacluster /var/log/pacemaker
 			corosync
+			`+p.prepare+`
 			setsid pacemakerd </dev/null >/var/log/pacemakerd.log 2>&1 &`)
 	}
 	// Polling crm_mon without a pause would slow the cluster down.

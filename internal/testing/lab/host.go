@@ -40,6 +40,7 @@ type Host struct {
 	supplies []supply
 	wiring   Switch
 	volumes  []attached
+	watchdog time.Duration // timeout of the simulated watchdog device; 0 for none
 }
 
 func newHost(l *Lab, number int) *Host {
@@ -141,7 +142,7 @@ func (h *Host) switchOn(ctx context.Context) error {
 		<-dead
 		return fmt.Errorf("process 1 ended: %s", strings.TrimSpace(complaint.String()))
 	}
-	if err := h.attach(); err != nil {
+	if err := errors.Join(h.attach(), h.attachWatchdog(dead)); err != nil {
 		return err
 	}
 	return h.plugIn(ctx, cmd.Process.Pid)
