@@ -24,6 +24,7 @@ func (m *Manager) Clock(from cluster.NodeID, at Time) []Action {
 		n.Clock.Timestamp = 0
 	}
 	m.Observe(n.Clock, at, known, members)
+	m.dateJoin()
 	if n.isMember() {
 		m.logSkew(from)
 	}

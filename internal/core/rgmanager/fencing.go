@@ -167,7 +167,11 @@ func (m *Manager) delayVictims() {
 		n := m.node(id)
 		if v := n.Victim; n.State == fencePending && v.Attempts == 0 && m.Now-v.Since <= (fail+join).Milliseconds() {
 			m.stopTimer(fenceTimer, id)
-			m.startTimer(max(fail, join), fenceTimer, id)
+			delay := join
+			if v.AtStartup {
+				delay = m.joinDelay(id)
+			}
+			m.startTimer(max(fail, delay), fenceTimer, id)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func (m *Manager) fenceAtStartup(id cluster.NodeID) {
 	v := victim{Why: reason.New(whyNeverJoined), AtStartup: true}
 	// Only with two_node can an absent node have a quorum of its own without an administrator's help.
 	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.anyLastKnown(func(r LastKnown) bool { return r.leftRunning(id) })
-	m.makeVictim(id, v, m.conf.FenceDaemon.PostJoinDelay)
+	m.makeVictim(id, v, m.joinDelay(id))
 }
 
 // inquire asks about a victim, and repeats that until Manager.inquired begins the fencing.

@@ -147,6 +147,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	}
 	m.cancelEviction(id)
 	n.Restarting = n.Restarting && to != down && !to.victim()
+	n.SeenToFail = n.SeenToFail && to != down && to != dormant
 	n.ConfirmedOff = to == down && !n.isMember()
 	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {

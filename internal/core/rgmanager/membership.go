@@ -14,6 +14,7 @@ import (
 func (m *Manager) membership(ev View) {
 	m.interruptSwitch("the cluster membership changed")
 	m.speak(ev.Protocol)
+	m.noteJoins(ev)
 	wasQuorate := m.Quorate
 	if !wasQuorate || ev.Lapsed {
 		m.restoreIntent(ev.Intent, ev.ColdStart)
@@ -117,6 +118,7 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 				m.setNodeState(id, down)
 			} else {
 				m.setNodeState(id, unknown)
+				n.SeenToFail = !clean && !ev.Lapsed && m.protocol >= featureJoinDelay
 			}
 		}
 		if up && !n.isMember() {

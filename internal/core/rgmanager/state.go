@@ -22,6 +22,8 @@ type state struct {
 	ExpectedOverride int `json:"Forced,omitempty"`
 	// Formed is set once the cluster has had quorum. Until then, there is no service state to report.
 	Formed bool
+	// JoinedAt is when a node or a cmand last joined a pair with a witness. It is 0 until the next timestamp.
+	JoinedAt Time `json:",omitempty" since:"13"`
 	// Tracker holds the epochs (sequence numbers of quorums) and the roster (members and unfenced lost nodes).
 	epoch.Tracker
 	// Locked is set by clusvcadm -l. No service is started while it is set.
@@ -100,6 +102,8 @@ type node struct {
 	// ConfirmedOff is set if the node is down because a fence device, an administrator or clean_start declared
 	// it to be off.
 	ConfirmedOff bool `json:"SaidOff,omitempty"`
+	// SeenToFail is set if the node was a member and was lost without notice, until it rejoins or is known to be down.
+	SeenToFail bool `json:",omitempty" since:"13"`
 	// Incarnation identifies the node's latest cmand process that joined. It is 0 if none has joined.
 	Incarnation uint64
 	// Probe identifies the latest Probe action, which asks the node which services it runs.
