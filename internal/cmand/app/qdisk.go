@@ -12,7 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/qdiskd"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
@@ -26,8 +28,12 @@ import (
 const diskCheckTimeout = 5 * time.Second
 
 func (b *beginning) quorumDisk() *qdiskd.Supervisor {
+	power := inquirer{Fencer: &fence.Fencer{StateDir: b.stateDir, Local: b.me.ID}}
 	return &qdiskd.Supervisor{Dir: qdiskd.RunDir(b.runDir), Command: []string{"/proc/self/exe", "--run-dir", b.runDir, "qdiskd"},
-		StateDir: b.stateDir, Local: b.me.ID, Boot: b.boot, Release: version, Log: b.log}
+		StateDir: b.stateDir, Local: b.me.ID, Boot: b.boot, Release: version, Log: b.log,
+		PoweredOff: func(ctx context.Context, c *conf.Config, id cluster.NodeID) bool {
+			return daemon.PoweredOff(ctx, power, c, id)
+		}}
 }
 
 // requireQuorumDisk implements <quorumd stop_cman>: it returns an error if that option is set and the quorum

@@ -13,15 +13,21 @@ import (
 	"time"
 
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/watchdog"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/timing"
 
 	"github.com/urfave/cli/v2"
 )
 
-// watchdogTime is the timeout for a request to the watchdog process.
-const watchdogTime = 20 * time.Second
+const (
+	// watchdogTime is the timeout for a request to the watchdog process.
+	watchdogTime = 20 * time.Second
+	// identifyTime is how long cmand waits to learn whether anything runs on this node.
+	identifyTime = 2 * time.Second
+)
 
 // watchdogProcess adapts package watchdog to the daemon's Watchdog interface. The watchdog process kills this
 // node's VMs when it is not fed.
@@ -69,8 +75,8 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 		return nil, err
 	}
 	g := &watchdogProcess{Client: client, Processes: &watchdog.Processes{}, device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
-	if err = g.configure(ctx, c); err == nil && !g.armed.Services {
-		// The running watchdog process is from an earlier release and handles only VMs, so replace it.
+	if err = g.configure(ctx, c); err == nil && !g.armed.Leases {
+		// The running watchdog process is from an earlier release, so replace it.
 		if err = g.Disarm(ctx); err != nil {
 			return nil, err
 		}
@@ -106,9 +112,11 @@ func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, watchdogTime)
 	defer cancel()
 	vms := daemon.VMNames(c)
-	armed, err := g.send(ctx, &watchdog.Config{
-		VMs: vms, Services: g.services, Timeout: c.InquorateTimeout, Device: g.device, DeviceTimeout: c.WatchdogTimeout,
-	})
+	next := &watchdog.Config{VMs: vms, Services: g.services, Timeout: c.InquorateTimeout, Device: g.device, DeviceTimeout: c.WatchdogTimeout}
+	if c.HasWitness() {
+		next.RingLease = c.QuorumDisk.RingLease
+	}
+	armed, err := g.send(ctx, next)
 	if err != nil {
 		return err
 	}
@@ -146,6 +154,10 @@ func (g *watchdogProcess) idle() bool {
 	vms := g.vms
 	g.mu.Unlock()
 	pids, err := g.Running(vms)
+	// A QEMU that is starting or exiting, such as libvirt's probe of capabilities, briefly cannot be identified.
+	for end := time.Now().Add(identifyTime); err != nil && len(pids) == 0 && time.Now().Before(end); pids, err = g.Running(vms) {
+		time.Sleep(identifyTime / 10)
+	}
 	if err != nil || len(pids) > 0 {
 		g.log.Error("VMs or services may still be running on this node; the watchdog stays armed", "pids", pids, "err", err)
 	}
@@ -185,7 +197,15 @@ func watchdogCommand(stderr io.Writer) *cli.Command {
 			if err != nil {
 				log.Warn("cannot fully protect the watchdog process; memory or CPU pressure could delay self-fencing", "err", err)
 			}
-			return watchdog.Serve(context.Background(), watchdog.Options{Socket: c.Args().First(), Log: log.Info, Warn: log.Warn})
+			return watchdog.Serve(context.Background(), watchdog.Options{Socket: c.Args().First(), Log: log.Info, Warn: log.Warn, OpenRing: observeRing})
 		},
 	}
+}
+
+func observeRing() (watchdog.Ring, error) {
+	observer, err := corosync.Observe(func(cluster.RingID, cluster.NodeIDs) {})
+	if err != nil {
+		return nil, err
+	}
+	return observer, nil
 }

@@ -150,6 +150,10 @@ type Options struct {
 	// SetOutdated tells the quorum device whether this node is waiting for an absent node that may have
 	// newer cluster state, and so must give up the device's vote. It does not block.
 	SetOutdated func(outdated bool)
+	// SetRank tells the quorum disk this node's rank in a split. It does not block, and may be nil.
+	SetRank func(cluster.SplitRank)
+	// Witness is used only while cluster.conf has a witness. It may be nil.
+	Witness Witness
 	// Device returns the status of the quorum device, or nil if there is none. It may be nil.
 	Device func(ctx context.Context) *cluster.QuorumDevice
 	// Keyring stores the corosync key. It may be nil.
@@ -258,7 +262,7 @@ func New(o Options, config string) *Daemon {
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
-	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	d.core = local.NewCore(o.Self, config, codec, time.Now())

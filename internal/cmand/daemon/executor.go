@@ -24,6 +24,7 @@ type Executor struct {
 	Network      Network  // nil in a single-node cluster
 	Inquirer     Inquirer // if nil, nothing is found out about absent nodes
 	EpochStore   EpochStore
+	Witness      Witness // if nil, fence_watchdog always needs its full time
 	Hypervisor   Hypervisor
 	Services     Services // if nil, <service>s cannot start
 	Records      *vmrecord.Store

@@ -11,9 +11,31 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
+// Witness is the witness of a pair (package qdiskd).
+type Witness interface {
+	// AwaitEnded returns nil once the node's watchdog has ended its workloads, and an error when ctx ends.
+	AwaitEnded(ctx context.Context, node cluster.NodeID) error
+}
+
+// errWitnessed ends a fence agent that is no longer needed.
+var errWitnessed = errors.New("the victim's watchdog has ended its services")
+
 func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config) rgmanager.Event {
 	a.Split = a.Split && x.Fencer.Splits(ctx, c, a.Victim, a.Method)
-	tried, err := x.Fencer.Fence(ctx, c, a)
+	method, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if a.Witness && x.Witness != nil {
+		go func() {
+			if x.Witness.AwaitEnded(method, a.Victim) == nil {
+				cancel(errWitnessed)
+			}
+		}()
+	}
+	tried, err := x.Fencer.Fence(method, c, a)
+	if err != nil && context.Cause(method) == errWitnessed {
+		x.Log("fence " + c.NodeName(a.Victim) + ": " + errWitnessed.Error())
+		return a.Witnessed()
+	}
 	x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
 	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
 	switch {

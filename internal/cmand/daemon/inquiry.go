@@ -33,7 +33,7 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 	asking, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	ev.Finding = x.Inquirer.Ask(asking, c, a.About)
-	if ev.Finding == rgmanager.FindingNone && a.Power && x.poweredOff(ctx, c, a.About) {
+	if ev.Finding == rgmanager.FindingNone && a.Power && PoweredOff(ctx, x.Inquirer, c, a.About) {
 		ev.Finding = rgmanager.FindingOff
 	}
 	if ctx.Err() != nil {
@@ -42,8 +42,8 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 	return ev
 }
 
-// poweredOff reports whether all devices of any of a node's fence methods report that it is off.
-func (x *Executor) poweredOff(ctx context.Context, c *conf.Config, id cluster.NodeID) bool {
+// PoweredOff reports whether all devices of any of a node's fence methods report that it is off.
+func PoweredOff(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID) bool {
 	node := c.NodeByID(id)
 	if node == nil {
 		return false
@@ -51,7 +51,7 @@ func (x *Executor) poweredOff(ctx context.Context, c *conf.Config, id cluster.No
 	mayBeOn := func(d cluster.DeviceState) bool { return d.On || d.NoStatus || d.Error != "" }
 	for method := range node.Fence {
 		asking, cancel := context.WithTimeout(ctx, powerTime)
-		devices, err := x.Inquirer.Status(asking, c, id, method)
+		devices, err := q.Status(asking, c, id, method)
 		cancel()
 		if err == nil && len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOn) {
 			return true

@@ -28,6 +28,9 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 			d.query(ctx, func() {
 				m := d.core.Manager()
 				d.o.SetOutdated(m != nil && m.Outdated())
+				if m != nil && m.Quorate && d.o.SetRank != nil {
+					d.o.SetRank(m.SplitRank(d.self))
+				}
 			})
 		}
 		limited, cancel := context.WithTimeout(ctx, deviceTimeout)

@@ -100,6 +100,8 @@ type (
 		SelfFence time.Duration
 		// Split allows the agent to run only the power-off half of a reboot, because a PowerOn follows.
 		Split bool
+		// Witness allows the method to end as soon as the witness shows that the victim's watchdog has acted.
+		Witness bool
 	}
 
 	// Unfence runs all devices in a node's <unfence> section. The node answers with Unfenced.

@@ -128,6 +128,8 @@ type (
 		FabricFenced bool `json:"CutOff,omitempty"`
 		// LeftOff is set if the agent has run only the power-off half of a reboot. See Fence.Split.
 		LeftOff bool `json:",omitempty"`
+		// Witnessed is set if the witness has ended the method. See Fence.Witness.
+		Witnessed bool `json:",omitempty" since:"13"`
 		// FenceNode is set if an administrator ran fence_node. Op is then zero.
 		FenceNode *ManualFence `json:"ByHand,omitempty"`
 	}

@@ -97,7 +97,8 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 func (m *Manager) fenceAction(id cluster.NodeID) Fence {
 	v := &m.node(id).Victim
 	split := slices.ContainsFunc(m.PendingPowerOns, func(r *pendingPowerOn) bool { return r.Off == v.Op })
-	return Fence{Op: v.Op, On: v.By, Victim: id, Method: v.Method, SelfFence: m.selfFence(m.node(id)), Fabric: v.Fabric, Split: split}
+	return Fence{Op: v.Op, On: v.By, Victim: id, Method: v.Method, SelfFence: m.selfFence(m.node(id)), Fabric: v.Fabric, Split: split,
+		Witness: m.witnessMayEnd(id)}
 }
 
 // selfFencing reports whether a method waits for the victim's own watchdog.
@@ -162,6 +163,9 @@ func (m *Manager) fenced(ev Fenced) {
 	m.poweredOff(ev)
 	v := &n.Victim
 	v.Op = Op{}
+	if ev.Witnessed {
+		m.witnessed(ev.Victim)
+	}
 	for _, a := range ev.Attempts {
 		m.attempted(ev.Victim, a, reason.Literal(a.Error))
 	}

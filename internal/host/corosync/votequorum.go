@@ -73,3 +73,13 @@ func quorateWithSharedVote(nodes []Node) (bool, error) {
 	})
 	return err == nil && device > 0 && members+device >= needed, err
 }
+
+// quorateWithoutDevice reports whether the votes of the members alone make the quorum.
+func quorateWithoutDevice(local cluster.NodeID) (bool, error) {
+	var info C.struct_votequorum_info
+	err := votequorum(func(h C.votequorum_handle_t) C.cs_error_t { return C.votequorum_getinfo(h, C.uint(local), &info) })
+	if info.flags&C.VOTEQUORUM_INFO_QDEVICE_CAST_VOTE != 0 { // the total includes the device only then
+		info.total_votes -= info.qdevice_votes
+	}
+	return err == nil && info.total_votes >= info.quorum, err
+}

@@ -19,14 +19,17 @@ type Device struct {
 
 	file      *os.File
 	blockSize int
+	inode     string // identifies a regular file among its copies; empty for a block device
 	buffer    []byte // page-aligned I/O buffer for the header and all blocks
 }
 
 // Contents is the result of reading the whole disk. The arrays are indexed by node ID.
 type Contents struct {
-	Header  Header
-	Blocks  [Slots + 1]Block
-	Corrupt [Slots + 1]error
+	Header Header
+	// Identity differs between a file and its copy, and after the disk has been formatted again.
+	Identity string
+	Blocks   [Slots + 1]Block
+	Corrupt  [Slots + 1]error
 }
 
 // Open opens a block device or a file with the given flags of os.OpenFile.
@@ -51,6 +54,9 @@ func Open(path string, flags int) (*Device, error) {
 		err = fmt.Errorf("%s has %d bytes; a quorum disk needs %d", path, size, need)
 	}
 	if err == nil {
+		d.inode, err = inodeOf(f)
+	}
+	if err == nil {
 		d.buffer, err = unix.Mmap(-1, 0, need, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_SHARED)
 	}
 	if err != nil {
@@ -58,6 +64,20 @@ func Open(path string, flags int) (*Device, error) {
 		return nil, err
 	}
 	return d, nil
+}
+
+// inodeOf returns the type of a regular file's file system and its inode number. Both outlast a reboot, unlike the
+// device number of a network file system.
+func inodeOf(f *os.File) (string, error) {
+	var file unix.Stat_t
+	var fs unix.Statfs_t
+	if err := errors.Join(unix.Fstat(int(f.Fd()), &file), unix.Fstatfs(int(f.Fd()), &fs)); err != nil {
+		return "", fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	if file.Mode&unix.S_IFMT != unix.S_IFREG {
+		return "", nil
+	}
+	return fmt.Sprintf("%x:%d", fs.Type, file.Ino), nil
 }
 
 // Close releases the device.
@@ -73,6 +93,7 @@ func (d *Device) Read() (c Contents, err error) {
 	if c.Header, err = decodeHeader(d.buffer[:d.blockSize]); err != nil {
 		return c, fmt.Errorf("%s: %w", d.Path, err)
 	}
+	c.Identity = fmt.Sprintf("%q %q %d %s", c.Header.Label, c.Header.Host, c.Header.Created, d.inode)
 	for n := 1; n <= Slots; n++ {
 		c.Blocks[n], c.Corrupt[n] = decodeBlock(d.buffer[n*d.blockSize:][:d.blockSize], cluster.NodeID(n))
 	}

@@ -3,11 +3,11 @@ package qdisk
 import (
 	"fmt"
 	"hash/crc32"
-	"slices"
 	"time"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
 )
 
 // Settings are the inputs of an Election that do not change.
@@ -17,6 +17,19 @@ type Settings struct {
 	Local       cluster.NodeID
 	NodeVotes   map[cluster.NodeID]int // votes of every configured node
 	Incarnation uint64                 // differs for each boot of the host
+
+	Membership    time.Duration // corosync removes a dead node within this time
+	DeviceTimeout time.Duration // of the watchdog devices
+}
+
+// SettingsOf returns the settings of a node, without its Incarnation. c must have a quorum disk.
+func SettingsOf(c *conf.Config, local cluster.NodeID) Settings {
+	set := Settings{QuorumDisk: *c.QuorumDisk, Cluster: c.Name, Local: local, NodeVotes: map[cluster.NodeID]int{},
+		Membership: timing.Derive(c.Timing()).Membership, DeviceTimeout: c.WatchdogTimeout}
+	for _, n := range c.Nodes {
+		set.NodeVotes[n.ID] = n.Votes
+	}
+	return set
 }
 
 // Verdict is the answer to give votequorum for the current corosync membership (the ring).
@@ -67,13 +80,23 @@ type Election struct {
 	// claim means that this node wants the votes, holding that it has won them, and master that it is the
 	// master. Both holding and master imply claim.
 	claim, holding, master bool
-	renewed                time.Duration // start of the lease; see Election.lease
+	renewed                time.Duration // start of the latest successful heartbeat
 	masterSeen             time.Duration
 	decided                time.Duration // latest call of Decide
 	contested              string        // why this partition outranked a rival in the current ring
 	reason                 string        // why this node has no claim
 	beat                   uint64
 	epochStamp             cluster.EpochStamp
+
+	offered   time.Duration // the lease that this node's blocks state
+	expires   time.Duration // end of the lease
+	published bool          // the claim has been written
+	claimBeat uint64
+	guard     Guard
+	standing  Standing
+
+	identity, paired string // see Election.Paired
+	apart            Set    // nodes that may use another copy of the disk
 
 	ahead      Set           // nodes that have begun a newer epoch (a new quorum) in a ring without this node
 	yieldUntil time.Duration // this node makes no claim before this time
@@ -128,7 +151,7 @@ func (e *Election) unfit() bool { return e.score.Known && !e.fit() }
 // Withdraw gives up the claim and the votes. The caller must inform votequorum before it writes the next
 // block.
 func (e *Election) Withdraw(reason string) {
-	e.claim, e.holding, e.master, e.reason = false, false, false, reason
+	e.claim, e.published, e.holding, e.master, e.reason = false, false, false, false, reason
 }
 
 // yield withdraws and makes no new claim for one token timeout. That is long enough for cmand to see the
@@ -143,25 +166,6 @@ func (e *Election) yield(now time.Duration, reason string) {
 func (e *Election) Outdated(now time.Duration) {
 	if others := e.visible() &^ e.ring.Members; e.claim && others != 0 {
 		e.yield(now, fmt.Sprintf("this node waits for newer state, and leaves the votes to %s", nodeList(others)))
-	}
-}
-
-// lease returns how long a claim outlasts the last heartbeat. A node of release 0.4 or older takes over a
-// silent claim after twice VoteTimeout, so the longer default applies only when no such node has a block.
-func (e *Election) lease() time.Duration {
-	older := e.where(func(p *peer) bool { return p.Format != 0 && p.Format < leaseFormat })
-	if older&^SetOf(e.set.Local) != 0 {
-		return e.set.VoteTimeout
-	}
-	return e.longestLease()
-}
-
-// longestLease allows for a settings file of release 0.4, which has no Lease.
-func (e *Election) longestLease() time.Duration { return max(e.set.Lease, e.set.VoteTimeout) }
-
-func (e *Election) expireLease(now time.Duration) {
-	if lease := e.lease(); e.claim && now-e.renewed > lease {
-		e.Withdraw(fmt.Sprintf("no heartbeat was written for %v", lease))
 	}
 }
 
@@ -181,11 +185,14 @@ func (e *Election) NextBlock() *Block {
 	if !e.started {
 		return nil
 	}
-	e.beat++
+	if e.beat++; e.claim {
+		e.claimBeat = e.beat
+	}
 	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation,
 		Score: uint16(e.score.Points), MaxScore: uint16(e.set.MaxScore()),
 		Extension: Extension{Format: extensionFormat, Claim: e.claim, Holding: e.holding, Failing: e.score.Known && e.score.Latest < e.set.MinScore,
-			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), EpochStamp: e.epochStamp}}
+			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), EpochStamp: e.epochStamp,
+			Terms: Terms{Lease: e.offered, ClaimBeat: e.claimBeat, Guard: e.guard, Standing: e.standing}}}
 }
 
 func (e *Election) state() State {
@@ -211,13 +218,14 @@ func (e *Election) Complete(c Cycle) (evict Set) {
 		return 0
 	}
 	e.expireLease(c.End)
-	e.renewed = c.Start
-	switch published := c.Wrote.Claim && c.Wrote.Ring == e.ring; {
+	e.renewed, e.expires, e.published = c.Start, c.Start+c.Wrote.Lease, e.claim && c.Wrote.Claim
+	switch {
 	case !e.claim:
 		e.tryClaim(c.Start)
-	case !e.holding && published:
+	case !e.holding && e.published && c.Wrote.Ring == e.ring:
 		e.contend(c.Start)
 	}
+	e.offerLease(c.End)
 	e.electMaster(c.Start)
 	if e.set.AllowKill && e.holding && (e.master || e.masterID() == 0) {
 		return down & e.ring.Members
@@ -230,8 +238,10 @@ func (e *Election) Complete(c Cycle) (evict Set) {
 func (e *Election) resume(c Cycle) {
 	own := e.peers[e.set.Local].Block
 	e.started, e.firstRead, e.masterSeen, e.beat = true, c.Start, c.Start, own.Beat
-	if own.Claim && own.Incarnation == e.set.Incarnation && !e.unfit() {
+	e.claimBeat, e.offered = own.ClaimBeat, e.lease()
+	if own.Claim && own.Incarnation == e.set.Incarnation && !e.unfit() && e.apart == 0 {
 		e.claim, e.holding, e.master, e.renewed = true, own.Holding && own.Ring == e.ring, own.State == Master, own.Renewed
+		e.expires = own.Renewed + e.offered // a longer lease in the block may have reached the disk too late
 		e.departed |= own.Ring.Members &^ e.ring.Members
 		e.expireLease(c.End)
 	}
@@ -242,7 +252,11 @@ func (e *Election) tryClaim(now time.Duration) {
 	// A booting node gives the others time to join before it takes the votes by itself.
 	joined := e.nodes&^e.ring.Members == 0 || e.claimants(e.ring.Members) != 0
 	switch rivals := e.rivals(now) | e.movedOn(); {
-	case !e.fit(), now < e.yieldUntil:
+	case !e.fit(), now < e.yieldUntil, e.apart != 0:
+	case e.Awaited().Node != 0:
+		id := e.Awaited().Node
+		e.reason = fmt.Sprintf("node %d had the vote and is silent; this node waits %v, or until a fence device reports that node off",
+			id, e.voteLifetime(&e.peers[id]).Round(time.Second))
 	case rivals != 0:
 		e.reason = fmt.Sprintf("the votes are claimed by %s, outside this partition", nodeList(rivals))
 	case joined || now-e.firstRead >= e.silence():
@@ -294,22 +308,23 @@ func (e *Election) rivals(now time.Duration) (rivals Set) {
 	impatient := e.claim && now-e.turnSince >= e.set.SyncTimeout/2
 	for _, id := range (e.nodes &^ e.ring.Members).IDs() {
 		p := &e.peers[id]
-		// A rival can vote without this node only after publishing a ring that excludes this node. Until
-		// then, waiting for the rival is not needed for safety. The wait only lets the better partition win.
-		mayVote := !p.Ring.Members.Has(e.set.Local) && p.silent <= e.voteLifetime()
-		alive := p.silent <= e.silence()
-		if p.Claim && (mayVote || alive && !impatient) || p.corrupt && now <= p.doubt {
+		// Waiting for a rival that cannot vote is not needed for safety. It only lets the better partition win.
+		mayContend := p.Claim && p.silent <= e.silence() && !impatient
+		if e.mayVote(p) || mayContend || p.corrupt && now <= p.doubt {
 			rivals |= SetOf(id)
 		}
 	}
 	return rivals
 }
 
-// voteLifetime returns how long a vote can outlast the last heartbeat: the lease, followed by votequorum's
-// timeout.
-func (e *Election) voteLifetime() time.Duration {
-	return e.longestLease() + e.set.VoteTimeout + e.set.Interval
+// mayVote reports whether a node may be casting the votes without this node. It can do so only after publishing a
+// ring that excludes this node.
+func (e *Election) mayVote(p *peer) bool {
+	return p.Claim && !p.off && !p.Ring.Members.Has(e.set.Local) && p.silent <= e.voteLifetime(p)
 }
+
+// others returns the configured nodes except this one.
+func (e *Election) others() Set { return e.nodes &^ SetOf(e.set.Local) }
 
 // silence returns how long a node's heartbeat may be missing before the node counts as dead in a split. That
 // time has already elapsed when corosync reports a dead node.
@@ -320,36 +335,6 @@ func (e *Election) silence() time.Duration {
 // claimants returns the subset of nodes that have a heartbeat and a claim.
 func (e *Election) claimants(nodes Set) Set {
 	return nodes & e.where(func(p *peer) bool { return p.Claim && p.silent <= e.silence() })
-}
-
-// outranks reports whether the first partition ranks above the second, according to their blocks. The string
-// names the winner's advantage.
-func (e *Election) outranks(ours, theirs Set) (bool, string) {
-	anyOf := func(s Set) int { return int(min(s, 1)) }
-	holding := e.where(func(p *peer) bool {
-		// Ignore votes won before the split, in a ring with members of both partitions.
-		return p.Holding && (p.Ring.Members&ours == 0 || p.Ring.Members&theirs == 0)
-	})
-	passing := e.where(func(p *peer) bool { return !p.Failing })
-	masters := e.where(func(p *peer) bool { return p.State == Master })
-	criteria := []struct {
-		lead int
-		why  string
-	}{
-		{anyOf(ours&holding) - anyOf(theirs&holding), "already had the votes"},
-		{anyOf(ours&passing) - anyOf(theirs&passing), "passes the heuristics"},
-		{e.votes(ours) - e.votes(theirs), "has more node votes"},
-		{anyOf(ours&masters) - anyOf(theirs&masters), "has the master"},
-	}
-	if e.set.MasterWins {
-		slices.Reverse(criteria[2:])
-	}
-	for _, c := range criteria {
-		if c.lead != 0 {
-			return c.lead > 0, c.why
-		}
-	}
-	return ours.Has((ours | theirs).IDs()[0]), "has the lowest node ID"
 }
 
 // electMaster keeps one master among the nodes that hold the disk's votes. The role only breaks ties between

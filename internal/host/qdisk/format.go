@@ -32,9 +32,11 @@ const (
 	// Fangnetz's own fields (Extension) follow the RHCS record in the same sector, so both are written
 	// atomically.
 	extensionOffset = 128
-	extensionFormat = 3
+	extensionFormat = 4
 	// leaseFormat is the first format whose writer allows for QuorumDisk.Lease. It adds no field.
 	leaseFormat = 3
+	// termsFormat is the first format that has Terms.
+	termsFormat = 4
 )
 
 // ErrNoHeader means that a device is not a quorum disk.
@@ -125,6 +127,15 @@ type Extension struct {
 	Interval           time.Duration
 	Cluster            uint32 // CRC-32 of the name of the cluster that wrote EpochStamp
 	cluster.EpochStamp        // in format 1, the extension ends after Stamp.Epoch
+	Terms
+}
+
+// Terms is what a node states about its claim.
+type Terms struct {
+	Lease     time.Duration // how long the claim lasts after the start of this write
+	ClaimBeat uint64        // the Beat of the node's latest block with a claim
+	Guard     Guard
+	Standing  Standing
 }
 
 type headerRecord struct {
@@ -185,7 +196,7 @@ func readFrame(from []byte, record any) error {
 	}
 	data := from[frameSize : frameSize+length]
 	if _, isExtension := record.(*Extension); isExtension {
-		data = slices.Concat(data, make([]byte, 8)) // pad for Stamp.Missed, which format 1 lacks
+		data = slices.Concat(data, make([]byte, binary.Size(record))) // earlier formats lack the last fields
 	}
 	_, err := binary.Decode(data, binary.BigEndian, record)
 	return err

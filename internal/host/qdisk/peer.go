@@ -15,11 +15,14 @@ type peer struct {
 	changed time.Duration // end of the read that first showed Block
 	silent  time.Duration // how long Block is known to have stayed the same
 	doubt   time.Duration // time until which a corrupt block is assumed to claim the disk's votes
+	claimed time.Duration // end of the read that first showed the node's latest claim and lease
+	off     bool          // the node was found to be powered off after it had written Block
 	beats   int           // number of changes to the block since the node was last down
 }
 
 // observe updates e.peers from a read of the disk, and returns the running nodes that have just gone down.
 func (e *Election) observe(c Cycle) (down Set) {
+	first := e.noticeCopy(c.Read.Identity) || !e.started
 	for id := cluster.NodeID(1); id <= Slots; id++ {
 		p, b, err := &e.peers[id], c.Read.Blocks[id], c.Read.Corrupt[id]
 		if err != nil && !p.corrupt && e.nodes.Has(id) {
@@ -27,7 +30,8 @@ func (e *Election) observe(c Cycle) (down Set) {
 			// A corrupt block may hide that node's claim to the disk's votes. Assume such a claim for longer if
 			// this node had none itself or was not reading the disk, because the other node may then have won
 			// the votes.
-			if p.doubt = c.End + e.voteLifetime(); e.claim && c.End-e.lastRead <= 2*e.set.Interval {
+			p.corrupt = true
+			if p.doubt = c.End + e.voteLifetime(p); e.claim && c.End-e.lastRead <= 2*e.set.Interval {
 				p.doubt = c.End + e.silence()
 			}
 		}
@@ -41,14 +45,20 @@ func (e *Election) observe(c Cycle) (down Set) {
 			e.RaiseEpochStamp(b.EpochStamp)
 		}
 		switch {
-		case !e.started:
-			p.changed = c.End
+		case first:
+			p.changed, p.claimed, p.silent, p.off = c.End, c.End, 0, false
 			if !p.corrupt {
 				p.Block = b
 			}
 		case !p.corrupt && b != p.Block:
 			e.logChange(p.Block, b)
-			*p = peer{Block: b, changed: c.End, beats: p.beats + 1}
+			if b.ClaimBeat != p.ClaimBeat || b.Lease != p.Lease || b.Guard != p.Guard {
+				p.claimed = c.End
+			}
+			*p = peer{Block: b, changed: c.End, claimed: p.claimed, beats: p.beats + 1}
+			if b.Cluster == e.clusterSum() {
+				e.sawHeartbeat(SetOf(id))
+			}
 		default:
 			// Time during which this node could not read the disk does not count as a peer's silence.
 			p.silent += min(c.Start-max(e.lastRead, p.changed), 2*e.set.Interval)

@@ -5,22 +5,13 @@ import (
 	"os"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/conf"
 )
 
 // rescanInterval limits how often all devices are searched for a missing label.
 const rescanInterval = 5 * time.Second
-
-// uptime returns CLOCK_BOOTTIME, which all processes of one boot share and which advances during a
-// suspend.
-func uptime() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // the call cannot fail for this clock
-	return time.Duration(t.Nano())
-}
 
 // diskAccess writes and reads the quorum disk, one heartbeat at a time, and reopens it after an error.
 type diskAccess struct {
@@ -81,11 +72,11 @@ func (a *diskAccess) close() {
 
 // beat writes this node's status block, unless `own` is nil, and then reads the disk.
 func (a *diskAccess) beat(own *qdisk.Block) heartbeat {
-	h := heartbeat{Cycle: qdisk.Cycle{Start: uptime(), Wrote: own}}
+	h := heartbeat{Cycle: qdisk.Cycle{Start: watchdog.Uptime(), Wrote: own}}
 	if h.Read, h.err = a.exchange(own); h.err != nil {
 		a.close()
 	}
-	h.End, h.path = uptime(), a.path
+	h.End, h.path = watchdog.Uptime(), a.path
 	return h
 }
 

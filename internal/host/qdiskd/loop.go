@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -28,12 +30,22 @@ type drivers struct {
 	requests   <-chan request
 	poll       func(ring qdisk.Ring, cast bool) error
 	unregister func()
+	voters     func(members qdisk.Set) qdisk.Set
 	beat       func(own *qdisk.Block) heartbeat // may block indefinitely
 	now        func() time.Duration
 	outdated   func() bool // reports whether the settings file has changed
 	reset      func(reason string)
 	evict      func(cluster.NodeID)
 	standIn    standIn
+	witness    *witnessDrivers // nil unless the disk is a witness
+}
+
+// witnessDrivers connect the event loop to the watchdog process, the state directory and the network.
+type witnessDrivers struct {
+	leases        watchdog.Leases
+	paired        string // as last stored
+	storePaired   func(witness string)
+	networkFaults atomic.Uint32
 }
 
 // loop is the event loop, which owns the election for the disk's votes. It never waits for the disk: at most
@@ -46,6 +58,7 @@ type loop struct {
 	election *qdisk.Election
 	scores   scoreboard
 	ring     qdisk.Ring
+	rank     cluster.SplitRank
 	voting   bool
 	since    time.Time
 	problem  string // the problem that was logged last
@@ -73,6 +86,9 @@ func (l *loop) run(ctx context.Context) error {
 	}
 	l.election = qdisk.NewElection(l.set, l.now(), l.ring)
 	l.election.SetScore(l.now(), l.scores.score())
+	if l.witness != nil {
+		l.election.SetPaired(l.witness.paired)
+	}
 	go writeStatusFile(l.set.StatusFile, l.statusTexts, l.log)
 	defer close(l.statusTexts)
 
@@ -95,6 +111,7 @@ func (l *loop) serve(ctx context.Context, results <-chan heuristicResult) error 
 	ticker := time.NewTicker(l.set.Interval)
 	defer ticker.Stop()
 	for {
+		l.exchangeTerms()
 		// If this node has given up the disk's votes, votequorum must learn that before the next heartbeat
 		// shows it to the other nodes.
 		decided, err := l.vote()
@@ -133,6 +150,23 @@ func (l *loop) serve(ctx context.Context, results <-chan heuristicResult) error 
 			l.handle(r)
 		}
 	}
+}
+
+// exchangeTerms gives the election what the next block states, and gives the watchdog process the lease.
+func (l *loop) exchangeTerms() {
+	standing := qdisk.Standing{SplitRank: l.rank}
+	if w := l.witness; w != nil {
+		standing.NetworkFaults = uint8(w.networkFaults.Load())
+		var guard qdisk.Guard
+		guard.RingLease, guard.DeviceTimeout = w.leases.Enforced()
+		l.election.SetGuard(guard)
+		w.leases.SetWitness(l.election.GuardedUntil(l.now(), w.leases.Witness()))
+		if paired := l.election.Paired(); paired != w.paired {
+			w.paired = paired
+			w.storePaired(paired)
+		}
+	}
+	l.election.SetStanding(standing)
 }
 
 // vote tells votequorum whether this node casts the disk's votes, unless the election is still undecided.
@@ -199,9 +233,13 @@ func (l *loop) handle(r request) {
 	if r.Outdated {
 		l.election.Outdated(l.now())
 	}
+	if r.Rank != nil {
+		l.rank = *r.Rank
+	}
+	l.election.PoweredOff(r.Off)
 	switch {
 	case !r.Sync || l.standsIn(): // while the node stands in for the disk, there is no stamp to read or write
-		r.reply <- reply{Status: l.status()}
+		r.reply <- reply{Status: l.status(), Ended: l.election.Ended(), Awaited: l.election.Awaited()}
 	case l.hung():
 		r.reply <- reply{Error: l.ioProblem()}
 	default:
@@ -234,6 +272,9 @@ func (l *loop) finishHeartbeat(h heartbeat) {
 		contending := l.election.Contending()
 		for _, node := range l.election.Complete(h.Cycle).IDs() {
 			go l.evict(node)
+		}
+		if unseen := l.election.Unseen(); unseen != 0 {
+			l.election.StillVoting(l.voters(unseen))
 		}
 		// If this node has started or stopped competing for the votes, write its block at once, because other
 		// nodes may be waiting for it.
@@ -293,7 +334,7 @@ func (l *loop) status() cluster.QuorumDevice {
 	}
 	s.Problem = cmp.Or(l.ioProblem(), s.Problem)
 	s.Disk.Path, s.Disk.Latency, s.Disk.Errors = l.last.path, l.latency().Milliseconds(), l.errors
-	s.Disk.Unused = l.standsIn()
+	s.Disk.Unused, s.Disk.Witness = l.standsIn(), l.set.Witness
 	s.Disk.Heuristics = slices.Clone(l.scores.states)
 	return s
 }

@@ -49,6 +49,7 @@ func startHostIn(t *testing.T, q conf.QuorumDisk, ring qdisk.Ring, fault func() 
 		rings: rings, requests: h.requests, standIn: s,
 		now:        func() time.Duration { return time.Since(boot) },
 		poll:       func(_ qdisk.Ring, cast bool) error { h.with(func() { h.voting = cast }); return nil },
+		voters:     func(qdisk.Set) qdisk.Set { return 0 },
 		unregister: func() { h.with(func() { h.voting = false }) },
 		outdated:   func() (is bool) { h.with(func() { is = h.outdated }); return is },
 		reset:      func(string) { h.with(func() { h.resets++ }) },

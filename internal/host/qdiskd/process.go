@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/proc"
 )
@@ -41,6 +42,9 @@ type settingsFile struct {
 	Format   int
 	Release  string // cmand's release; an upgrade thus changes the file and restarts the process
 	UsedMark string // path of a file that exists once this node has used a quorum disk
+	// PairedMark is the path of the pairedFile, and PeerBMCs lists hosts to ping. Both matter only with a witness.
+	PairedMark string
+	PeerBMCs   []string
 	qdisk.Settings
 }
 
@@ -73,15 +77,33 @@ func Run(ctx context.Context, dir RunDir, log *slog.Logger, reset func(reason st
 	defer listener.Close()
 	requests := make(chan request)
 	go accept(listener, requests)
+	witness, err := openWitness(ctx, dir, file, log)
+	if err != nil {
+		return err
+	}
 	return newLoop(file.Settings, log, drivers{
-		rings: quorum.rings, poll: quorum.poll, unregister: quorum.unregister, requests: requests,
-		beat: newDiskAccess(&file.QuorumDisk).beat, now: uptime, reset: reset, evict: evict,
+		rings: quorum.rings, poll: quorum.poll, unregister: quorum.unregister, voters: quorum.voters, requests: requests,
+		beat: newDiskAccess(&file.QuorumDisk).beat, now: watchdog.Uptime, reset: reset, evict: evict, witness: witness,
 		standIn: loadStandIn(file.Optional, marks{file.UsedMark, dir.paired()}, LogFile, log),
 		outdated: func() bool {
 			current, err := os.ReadFile(dir.settings())
 			return err == nil && !bytes.Equal(current, text)
 		},
 	}).run(ctx)
+}
+
+// openWitness returns the drivers that only a witness needs, or nil for another quorum disk.
+func openWitness(ctx context.Context, dir RunDir, file settingsFile, log *slog.Logger) (*witnessDrivers, error) {
+	if !file.Witness {
+		return nil, nil
+	}
+	leases, err := watchdog.OpenLeases(string(dir))
+	if err != nil {
+		return nil, err
+	}
+	w := &witnessDrivers{leases: leases, paired: readPaired(file.PairedMark), storePaired: storePaired(file.PairedMark, log)}
+	go watchNetwork(ctx, file.SyncTimeout, file.PeerBMCs, &w.networkFaults)
+	return w, nil
 }
 
 // Evict makes corosync remove a member, which the cluster then fences.

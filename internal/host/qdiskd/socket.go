@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -22,6 +23,10 @@ type request struct {
 	cluster.EpochStamp      // stamp to store on the disk
 	// Outdated is set while cmand waits for a node with newer cluster state.
 	Outdated bool `json:",omitempty"`
+	// Rank is nil while cmand does not know it, as after a restart.
+	Rank *cluster.SplitRank `json:",omitempty"`
+	// Off is a claim from an earlier reply whose node is powered off.
+	Off qdisk.SilentClaim `json:",omitzero"`
 
 	reply chan reply
 }
@@ -30,6 +35,9 @@ type reply struct {
 	Status cluster.QuorumDevice
 	cluster.EpochStamp
 	Error string
+	// Ended and Awaited are the results of the methods of qdisk.Election.
+	Ended   qdisk.Set         `json:",omitempty"`
+	Awaited qdisk.SilentClaim `json:",omitzero"`
 }
 
 // listen creates the socket, accessible only to root. The caller must hold the daemon's lock.

@@ -32,11 +32,16 @@ type Supervisor struct {
 	Boot     string // identifies this boot of the host
 	Release  string
 	Log      *slog.Logger
+	// PoweredOff reports whether a node's fence devices show that it is off.
+	PoweredOff func(context.Context, *conf.Config, cluster.NodeID) bool
 
-	conf       atomic.Pointer[conf.QuorumDisk]
+	conf       atomic.Pointer[conf.Config]
 	epochStamp atomic.Value // latest cluster.EpochStamp; sent with every request in case qdiskd has restarted
 
-	outdated atomic.Bool
+	outdated      atomic.Bool
+	rank          atomic.Value // cluster.SplitRank
+	off           atomic.Value // qdisk.SilentClaim
+	checkingPower atomic.Bool
 
 	mu     sync.Mutex
 	detach func() // stops the supervision; nil while not supervising
@@ -44,16 +49,18 @@ type Supervisor struct {
 
 // Configure starts, adopts, reconfigures or stops the process, as c requires.
 func (s *Supervisor) Configure(c *conf.Config) error {
-	if s.conf.Store(c.QuorumDisk); c.QuorumDisk == nil {
+	if s.conf.Store(c); c.QuorumDisk == nil {
 		return s.Stop()
 	}
-	set := qdisk.Settings{QuorumDisk: *c.QuorumDisk, Cluster: c.Name, Local: s.Local, NodeVotes: map[cluster.NodeID]int{},
-		Incarnation: crc64.Checksum([]byte(s.Boot), crc64.MakeTable(crc64.ISO))}
+	file := settingsFile{Format: 1, Release: s.Release, UsedMark: filepath.Join(s.StateDir, "qdisk.used"),
+		PairedMark: filepath.Join(s.StateDir, "witness.json"), Settings: qdisk.SettingsOf(c, s.Local)}
+	file.Incarnation = crc64.Checksum([]byte(s.Boot), crc64.MakeTable(crc64.ISO))
 	for _, n := range c.Nodes {
-		set.NodeVotes[n.ID] = n.Votes
+		if c.HasWitness() && n.ID != s.Local {
+			file.PeerBMCs = c.BMCAddresses(n)
+		}
 	}
-	// Marshal cannot fail for these types.
-	text, _ := json.Marshal(settingsFile{1, s.Release, filepath.Join(s.StateDir, "qdisk.used"), set})
+	text, _ := json.Marshal(file) // it cannot fail for these types
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := errors.Join(atomicfile.WriteFile(s.Dir.settings(), text, 0o600), os.MkdirAll(filepath.Dir(LogFile), 0o755)); err != nil {
@@ -126,9 +133,14 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
-		stamp, _ := s.epochStamp.Load().(cluster.EpochStamp)
-		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, EpochStamp: stamp, Outdated: s.outdated.Load()})
-		if err == nil || a.Error != "" || s.conf.Load() == nil {
+		r := request{Sync: sync, Outdated: s.outdated.Load()}
+		r.EpochStamp, _ = s.epochStamp.Load().(cluster.EpochStamp)
+		r.Off, _ = s.off.Load().(qdisk.SilentClaim)
+		if rank, known := s.rank.Load().(cluster.SplitRank); known {
+			r.Rank = &rank
+		}
+		a, err := ask(ctx, s.Dir.socket(), r)
+		if err == nil || a.Error != "" || s.disk() == nil {
 			return a, err
 		}
 		if wait.Sleep(ctx, contentionInterval) != nil {
@@ -137,9 +149,17 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	}
 }
 
+// disk returns the configured quorum disk, or nil.
+func (s *Supervisor) disk() *conf.QuorumDisk {
+	if c := s.conf.Load(); c != nil {
+		return c.QuorumDisk
+	}
+	return nil
+}
+
 // Status returns the status of the quorum disk, or nil if none is configured.
 func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
-	q := s.conf.Load()
+	q := s.disk()
 	if q == nil {
 		return nil
 	}
@@ -147,6 +167,7 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 	if err != nil {
 		return &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: q.Name(), Votes: q.Votes, Problem: fmt.Sprintf("%v; see %s", err, LogFile)}
 	}
+	s.checkPower(a.Awaited)
 	return &a.Status
 }
 

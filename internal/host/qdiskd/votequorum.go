@@ -112,5 +112,17 @@ func (v *votequorum) poll(ring qdisk.Ring, cast bool) error {
 	}
 }
 
+// voters returns those of the members that cast the device's votes. A member counts only if corosync says so.
+func (v *votequorum) voters(members qdisk.Set) (voters qdisk.Set) {
+	for _, id := range members.IDs() {
+		var info C.struct_votequorum_info
+		known := C.votequorum_getinfo(v.handle, C.uint(id), &info) == C.CS_OK && info.node_state == C.VOTEQUORUM_NODESTATE_MEMBER
+		if known && info.flags&C.VOTEQUORUM_INFO_QDEVICE_CAST_VOTE != 0 {
+			voters |= qdisk.SetOf(id)
+		}
+	}
+	return voters
+}
+
 // unregister removes the vote. It fails only if corosync or the registration is already gone.
 func (v *votequorum) unregister() { C.device_unregister(v.handle) }

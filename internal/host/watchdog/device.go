@@ -39,17 +39,16 @@ func arm(path string, timeout time.Duration, warn func(string, ...any)) (*device
 	case serr == nil:
 		d.timeout = seconds * time.Second
 	}
-	d.allow()
+	d.allow(unlimited)
 	go d.pet(warn)
 	return d, nil
 }
 
-// allow permits keepalives for another half of the device's timeout. The limit ensures that they soon stop
-// if the event loop hangs.
-func (d *device) allow() { d.until.Store(int64(monotonic() + d.timeout/2)) }
-
-// forbid stops the keepalives until the next call of allow.
-func (d *device) forbid() { d.until.Store(0) }
+// allow permits keepalives until the given time, but for at most half of the device's timeout. That limit ensures
+// that they soon stop if the event loop hangs.
+func (d *device) allow(until time.Duration) {
+	d.until.Store(int64(min(until, monotonic()+d.timeout/2)))
+}
 
 func (d *device) pet(warn func(string, ...any)) {
 	defer close(d.stopped)

@@ -15,6 +15,9 @@ type judge struct {
 	// runs is the time since which a VM or service may have been running while keepalives are overdue. It is
 	// 0 if keepalives are on time or nothing is running.
 	runs time.Duration
+
+	lapsedSince time.Duration // when the leases were first found expired; 0 if they are valid
+	unleased    time.Duration // like `runs`, for expired leases
 }
 
 // scanResult is the result of one scan for running VMs and services.
@@ -80,4 +83,31 @@ func (j *judge) decide(now time.Duration, seen scanResult) verdict {
 		return verdict{reboot: true}
 	}
 	return verdict{pet: true, kill: true}
+}
+
+// leaseVerdict lists the actions that the Leases demand.
+type leaseVerdict struct {
+	petUntil time.Duration // the watchdog device gets no keepalive after this time
+	lapsed   bool          // kill all managed VMs
+	reboot   bool
+}
+
+// decideLeases returns the actions for leases that end at the given time. The peer relies on the device's timeout
+// alone, so there is no grace period. The reboot only precedes the device's reset, so that it is logged.
+func (j *judge) decideLeases(now, end, deviceTimeout time.Duration, seen scanResult) leaseVerdict {
+	if now < end {
+		j.lapsedSince, j.unleased = 0, 0
+		return leaseVerdict{petUntil: end}
+	}
+	if j.lapsedSince == 0 {
+		j.lapsedSince = now
+	}
+	if fresh := seen.at + 5*j.killTime(); seen.at >= j.lapsedSince && now < fresh && !seen.runs {
+		j.unleased = 0
+		return leaseVerdict{petUntil: fresh, lapsed: true}
+	}
+	if j.unleased == 0 {
+		j.unleased = now
+	}
+	return leaseVerdict{lapsed: true, reboot: now-j.unleased >= deviceTimeout*2/3}
 }

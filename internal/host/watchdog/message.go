@@ -83,6 +83,9 @@ func (c Config) check() error {
 	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
 		return fmt.Errorf("timeout %v is out of range", c.Timeout)
 	}
+	if c.RingLease != 0 && (c.RingLease < minTimeout || c.RingLease > maxTimeout) {
+		return fmt.Errorf("ring lease %v is out of range", c.RingLease)
+	}
 	if c.Device != "" && (c.DeviceTimeout < minTimeout || c.DeviceTimeout > maxTimeout) {
 		return fmt.Errorf("device timeout %v is out of range", c.DeviceTimeout)
 	}

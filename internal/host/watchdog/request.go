@@ -107,6 +107,7 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 		}
 		p.feeder, c.superseded = c, false
 		p.judge.timeout, p.judge.suspended = config.Timeout, config.Suspended
+		p.setRingLease(config.RingLease)
 		p.names = append([]string{}, config.VMs...)
 		p.serviceDir.Store(&config.Services)
 		slices.Sort(p.names)
@@ -115,7 +116,7 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 		return nil, err
 	}
 	armed := p.rearm(config)
-	armed.Services = true
+	armed.Services, armed.Leases = true, true
 	return &answer{Version: protocol, Armed: &armed}, nil
 }
 
@@ -171,6 +172,9 @@ func (p *process) disarm(c *conn) (*answer, error) {
 		default:
 			p.names = nil // stop managing VMs
 			p.kills.Store(false)
+			p.lapsed.Store(false)
+			p.setRingLease(0)
+			p.leaseLeft()
 		}
 	})
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"fangnetz/internal/model/timing"
 )
 
 // Options configures Serve.
@@ -16,6 +18,9 @@ type Options struct {
 	// Log and Warn may be slow. Messages are dropped if they cannot keep up.
 	Log, Warn func(text string, args ...any)
 
+	// OpenRing connects to corosync. It is called only while Config.RingLease is set.
+	OpenRing func() (Ring, error)
+
 	processes *Processes   // lets tests replace how processes are read and killed
 	reboot    func() error // lets tests avoid rebooting the host
 }
@@ -23,6 +28,8 @@ type Options struct {
 // process is the state of a running Serve.
 type process struct {
 	o            Options
+	ctx          context.Context // ends with Serve
+	leases       Leases          // has no page if that could not be opened
 	asks         chan func()     // functions for the event loop to run
 	scanRequests chan []string   // requests to scan for running VMs, with their names; at most one is queued
 	scanResults  chan scanResult // scan results
@@ -37,10 +44,13 @@ type process struct {
 	feeder       *conn         // the client that sent the latest configuration; only its keepalives are accepted
 	configuredAt time.Duration // when feeder sent its configuration
 	state        state
+	ringLease    time.Duration
+	endRenewal   context.CancelFunc // ends renewRingLease
 	// rebooting is set once a reboot has been decided. It is never cleared.
 	rebooting bool
 
-	kills      atomic.Bool            // whether VMs that a scan finds must be killed
+	kills      atomic.Bool            // whether VMs that a scan finds must be killed, because keepalives are overdue
+	lapsed     atomic.Bool            // the same, because the leases have expired
 	serviceDir atomic.Pointer[string] // directory that lists the running services (Config.Services); nil while not configured
 	device     atomic.Pointer[device] // nil if no device is open
 	change     sync.Mutex             // serializes opening and closing the device, which can be slow
@@ -77,10 +87,13 @@ func Serve(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	p := &process{
-		o: o, asks: make(chan func()), scanRequests: make(chan []string, 1), scanResults: make(chan scanResult),
+		o: o, ctx: ctx, asks: make(chan func()), scanRequests: make(chan []string, 1), scanResults: make(chan scanResult),
 		lines: make(chan line, 64), disarmed: make(chan struct{}), ended: make(chan struct{}),
 	}
+	p.openLeases()
 	var wg sync.WaitGroup
 	wg.Go(func() { p.logger() })
 	wg.Go(func() { p.looker() })
@@ -112,9 +125,19 @@ func (p *process) loop(ctx context.Context) error {
 			ticker.Reset(t)
 		}
 		if p.names != nil {
-			p.act(p.judge.decide(monotonic(), p.seen))
+			now := monotonic() // it is read first, so that a stall shortens the lease
+			leased := now + p.leaseLeft()
+			p.act(p.judge.decide(now, p.seen), p.judge.decideLeases(now, leased, p.deviceTimeout(), p.seen))
 		}
 	}
+}
+
+// deviceTimeout returns W, or its default while no device is open.
+func (p *process) deviceTimeout() time.Duration {
+	if d := p.device.Load(); d != nil {
+		return d.timeout
+	}
+	return timing.DeviceTimeout
 }
 
 func (p *process) tick() time.Duration {
@@ -124,33 +147,40 @@ func (p *process) tick() time.Duration {
 	return min(250*time.Millisecond, p.judge.timeout/20)
 }
 
-// act feeds the watchdog device or stops feeding it, has the VMs killed, and reboots, as v demands. It also
+// act feeds the watchdog device or stops feeding it, has the VMs killed, and reboots, as the verdicts demand. It also
 // requests a scan for running VMs and services when one is due.
-func (p *process) act(v verdict) {
-	v.reboot = v.reboot || p.rebooting // a reboot cannot be canceled
+func (p *process) act(v verdict, l leaseVerdict) {
+	v.reboot = v.reboot || l.reboot || p.rebooting // a reboot cannot be canceled
+	if !v.pet || v.reboot {
+		l.petUntil = 0
+	}
 	if d := p.device.Load(); d != nil {
-		if v.pet && !v.reboot {
-			d.allow()
-		} else {
-			d.forbid()
-		}
+		d.allow(l.petUntil)
 	}
 	if v.reboot && !p.rebooting {
 		p.rebooting = true
-		p.queueLog(p.o.Warn, "a VM or service may still be running after inquorate_timeout; rebooting this node", "since_keepalive", p.unfed())
+		why := "a VM or service may still be running after inquorate_timeout; rebooting this node"
+		if l.reboot {
+			why = "a VM or service may still be running without the peer and the witness; rebooting this node"
+		}
+		p.queueLog(p.o.Warn, why, "since_keepalive", p.unfed())
 		go p.end()
+	}
+	newlyLapsed := !p.lapsed.Swap(l.lapsed) && l.lapsed
+	if newlyLapsed {
+		p.queueLog(p.o.Warn, "this node has lost both its peer and the witness; killing any local VMs")
 	}
 	if !v.reboot {
 		p.logChanges(v)
 	}
 	every := p.judge.killTime()
 	p.kills.Store(v.kill || v.reboot)
-	if !p.kills.Load() {
+	if !p.kills.Load() && !l.lapsed {
 		// Keep scanning at a lower rate, so that each QEMU is identified while its command line is readable.
 		// That read hangs once the process's memory map is locked.
 		every *= 10
 	}
-	if p.seen.at == 0 || monotonic()-p.seen.at >= every {
+	if p.seen.at == 0 || newlyLapsed || monotonic()-p.seen.at >= every {
 		select {
 		case p.scanRequests <- p.names:
 		default:
@@ -218,7 +248,7 @@ func (p *process) looker() {
 			p.queueLog(p.o.Warn, output)
 		}
 		for _, q := range found {
-			if !p.kills.Load() { // the verdict may have changed during a slow scan
+			if !p.mustKill() { // the verdict may have changed during a slow scan
 				break
 			}
 			kerr := p.o.processes.end(q)
@@ -235,7 +265,7 @@ func (p *process) looker() {
 			q.logged = true
 		}
 		services, serr := p.services()
-		if left := strings.Join(services, ", "); left != told && p.kills.Load() {
+		if left := strings.Join(services, ", "); left != told && p.mustKill() {
 			told = left
 			p.queueLog(p.o.Warn, "services may still be running; this node reboots unless cmand stops them", "services", left, "err", serr)
 		}

@@ -100,7 +100,7 @@ func (s *served) client(t *testing.T) (*Client, *log) {
 
 func configure(t *testing.T, c *Client, config Config, want Armed) {
 	t.Helper()
-	want.Services = true
+	want.Services, want.Leases = true, true
 	if got, err := c.Configure(t.Context(), config); err != nil || got != want {
 		t.Fatalf("Configure(%+v) = %+v, %v, want %+v", config, got, err, want)
 	}
@@ -349,7 +349,7 @@ func TestLaterClientTakesOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.Close()
-	if got := talk(t, old, `{"v":1,"configure":{"timeout":60000000000}}`); got != `{"v":1,"armed":{"device":false,"device_timeout":0,"services":true}}` {
+	if got := talk(t, old, `{"v":1,"configure":{"timeout":60000000000}}`); got != `{"v":1,"armed":{"device":false,"device_timeout":0,"services":true,"leases":true}}` {
 		t.Error(got)
 	}
 	configure(t, b, config, Armed{})

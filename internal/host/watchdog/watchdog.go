@@ -9,6 +9,9 @@
 // timeout W. Thus nothing is running T after the last keepalive, or T + W if the device had to reset the
 // node.
 //
+// In a pair with a witness, the process also enforces two [Leases], which need no cmand. Once both have expired, it
+// kills the VMs, and writes to the device only while a scan shows that nothing runs. Thus nothing is running W later.
+//
 // [Serve] runs the process, and [Client] is cmand's connection to the process. The process outlives cmand, so
 // killing cmand has no effect if cmand is restarted and sends keepalives again within T/2. During an announced
 // restart, a stand-in of cmand is the client. The decision logic
@@ -38,6 +41,8 @@ type Config struct {
 	Device string `json:"device"`
 	// DeviceTimeout is the timeout of the watchdog device (W). Drivers use whole seconds and may round it.
 	DeviceTimeout time.Duration `json:"device_timeout"`
+	// RingLease is timing.RingLease, or 0 if the process must not enforce the Leases.
+	RingLease time.Duration `json:"ring_lease,omitempty"`
 }
 
 // Armed describes the protection that the watchdog process provides after Configure.
@@ -50,6 +55,8 @@ type Armed struct {
 	// Services reports whether the process checks for running services. A process of an earlier release
 	// does not.
 	Services bool `json:"services,omitempty"`
+	// Leases reports whether the process knows Config.RingLease. A process of release 0.5 does not.
+	Leases bool `json:"leases,omitempty"`
 }
 
 // FeedTime is the maximum interval between keepalives from a healthy cmand.

@@ -43,6 +43,8 @@ type DiskStatus struct {
 	// Unused is set if the disk has never worked on this node. The node then computes quorum as with
 	// two_node.
 	Unused bool `json:"unused,omitempty"`
+	// Witness is set if the disk is the witness of a pair.
+	Witness bool `json:"witness,omitempty"`
 }
 
 // HeuristicStatus is the state of one <heuristic>. It omits the program, which may hold secrets.

@@ -23,3 +23,15 @@ func (c *Config) FencedOnlyByBMC(n Node) bool {
 	independent := slices.ContainsFunc(n.Fence, func(m FenceMethod) bool { return len(m.Devices) > 0 && !c.UsesBMC(m) })
 	return len(c.Nodes) > 1 && !independent && slices.ContainsFunc(n.Fence, c.UsesBMC)
 }
+
+// BMCAddresses returns the addresses or host names of the BMCs that fence a node.
+func (c *Config) BMCAddresses(n Node) (addresses []string) {
+	for _, m := range n.Fence {
+		for _, d := range m.Devices {
+			if address := c.deviceAttr(d, "ip", "ipaddr"); address != "" && c.UsesBMC(FenceMethod{Devices: []Device{d}}) {
+				addresses = append(addresses, address)
+			}
+		}
+	}
+	return addresses
+}

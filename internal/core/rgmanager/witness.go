@@ -1,0 +1,41 @@
+package rgmanager
+
+import (
+	"slices"
+
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// featureWitness is the protocol version from which the witness of a pair shortens fence_watchdog.
+const featureWitness = 13
+
+// watchdogMethod returns the index of a fence_watchdog method that would fence a victim, or -1.
+func (m *Manager) watchdogMethod(id cluster.NodeID) int {
+	n := m.node(id)
+	return slices.IndexFunc(m.methods(id), func(method conf.FenceMethod) bool {
+		return len(method.Devices) == 1 && m.selfFencing(method) && m.selfFence(n) > 0 && m.ineffective(method, id, n.Victim.By).IsZero()
+	})
+}
+
+// witnessMayEnd reports whether the wait for the victim's watchdog runs beside its current fence method. A fabric
+// agent is never interrupted. During an update, the victim may already have a cluster.conf without the witness.
+func (m *Manager) witnessMayEnd(id cluster.NodeID) bool {
+	return m.protocol >= featureWitness && m.conf.HasWitness() && m.Update == nil && !m.node(id).Victim.Fabric && m.watchdogMethod(id) >= 0
+}
+
+// Witnessed returns the result of a method that the witness has ended. The agent may have switched the victim off.
+func (a Fence) Witnessed() Fenced {
+	return Fenced{Op: a.Op, Victim: a.Victim, Witnessed: true, LeftOff: a.Split}
+}
+
+// witnessed attributes a victim's fencing to its fence_watchdog method.
+func (m *Manager) witnessed(id cluster.NodeID) {
+	v := &m.node(id).Victim
+	v.Watchdog = true
+	if i := m.watchdogMethod(id); i >= 0 {
+		method := m.methods(id)[i]
+		m.attempted(id, cluster.Attempt{Method: method.Name, Device: method.Devices[0].Name, Agent: "fence_watchdog"}, reason.Reason{})
+	}
+}

@@ -1,0 +1,114 @@
+package qdisk
+
+import (
+	"fmt"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
+)
+
+// A claim lasts for the lease that its block states. Rivals wait for that lease. With a witness, the node's watchdog
+// also ends the node's workloads when the lease expires, unless the node passes the token with its peer.
+
+// lease returns the usual lease. A node of release 0.4 or older takes over a silent claim after twice VoteTimeout, so
+// the longer default applies only when no such node has a block.
+func (e *Election) lease() time.Duration {
+	older := e.where(func(p *peer) bool { return p.Format != 0 && p.Format < leaseFormat })
+	if older&e.others() != 0 {
+		return e.set.VoteTimeout
+	}
+	return e.longestLease()
+}
+
+// longestLease allows for a settings file of release 0.4, which has no Lease.
+func (e *Election) longestLease() time.Duration { return max(e.set.Lease, e.set.VoteTimeout) }
+
+// offerLease chooses the lease that the next blocks state. A shorter lease applies before it is written, and a longer
+// one only afterwards.
+func (e *Election) offerLease(now time.Duration) {
+	e.offered = e.lease()
+	if alone := e.holding && e.ring.Members == SetOf(e.set.Local); alone && e.set.Witness && e.pairKnowsTerms() {
+		e.offered = e.set.LoneLease
+	}
+	e.expires = min(e.expires, now+e.offered)
+}
+
+// pairKnowsTerms reports whether the cluster is a pair whose other node reads Terms.
+func (e *Election) pairKnowsTerms() bool {
+	return len(e.set.NodeVotes) == 2 && e.others()&^e.where(func(p *peer) bool { return p.Format >= termsFormat }) == 0
+}
+
+func (e *Election) expireLease(now time.Duration) {
+	if e.claim && now > e.expires {
+		e.Withdraw(fmt.Sprintf("no heartbeat was written for %v", e.offered))
+	}
+}
+
+// voteLifetime returns how long a node's vote can outlast its last heartbeat: its lease, followed by votequorum's
+// timeout. A corrupt block may hide any lease.
+func (e *Election) voteLifetime(p *peer) time.Duration {
+	lease := max(e.longestLease(), p.Lease)
+	if p.corrupt {
+		lease = max(lease, e.set.LoneLease)
+	}
+	return lease + e.set.VoteTimeout + e.set.Interval
+}
+
+// SilentClaim identifies the last block of a node that may still vote without this node, but has no heartbeat.
+type SilentClaim struct {
+	Node cluster.NodeID
+	Beat uint64
+}
+
+// Awaited returns the silent claim for whose lease a node with a witness waits, if there is one.
+func (e *Election) Awaited() SilentClaim {
+	for _, id := range (e.others() &^ e.ring.Members).IDs() {
+		if p := &e.peers[id]; e.set.Witness && !p.corrupt && e.mayVote(p) && p.silent > e.silence() {
+			return SilentClaim{id, p.Beat}
+		}
+	}
+	return SilentClaim{}
+}
+
+// PoweredOff ends the wait for a claim whose node was found to be off after Awaited had returned it.
+func (e *Election) PoweredOff(c SilentClaim) {
+	if c.Node != 0 && c == e.Awaited() {
+		e.peers[c.Node].off = true
+		e.logf("Node %d is powered off; its claim has ended", c.Node)
+	}
+}
+
+// Guard is what a node's watchdog promises: once the node's lease and its RingLease have both expired, nothing runs
+// there after another DeviceTimeout. The zero value promises nothing.
+type Guard struct{ RingLease, DeviceTimeout time.Duration }
+
+// SetGuard sets the promise that the next blocks state.
+func (e *Election) SetGuard(g Guard) { e.guard = g }
+
+// GuardedUntil returns the time until which the watchdog may let the node's workloads run, given the time that it
+// has now. The caller must pass the result to the watchdog before it casts the vote or writes the next block.
+func (e *Election) GuardedUntil(now, current time.Duration) time.Duration {
+	switch {
+	case !e.started:
+		return current
+	case e.published:
+		return e.expires
+	}
+	return min(current, now+e.offered)
+}
+
+// Ended returns the nodes whose watchdog has ended their workloads. Such a node can have renewed neither of its
+// leases: it has written no claim, and it has been outside this node's ring.
+func (e *Election) Ended() Set {
+	if !e.set.Witness || !e.holding {
+		return 0
+	}
+	return (e.others() &^ e.ring.Members) & e.where(func(p *peer) bool {
+		// The settings of this node count too, because the other node may have been unable to write newer ones.
+		device := max(p.Guard.DeviceTimeout, e.set.DeviceTimeout)
+		unclaimed := e.lastRead-p.claimed >= timing.Ended(max(p.Lease, e.set.Lease), device)
+		outside := e.lastRead-e.ringSince >= timing.Ended(max(p.Guard.RingLease, e.set.RingLease), device)
+		return !p.corrupt && p.Guard != Guard{} && unclaimed && outside
+	})
+}

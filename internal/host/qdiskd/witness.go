@@ -1,0 +1,47 @@
+package qdiskd
+
+import (
+	"context"
+	"time"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	// endedPoll is the interval at which cmand asks whether a victim's watchdog has ended its workloads.
+	endedPoll = 100 * time.Millisecond
+	// powerPause is the pause between two queries of the power state of a node whose claim is silent.
+	powerPause = 10 * time.Second
+)
+
+// SetRank records this node's rank in a split. The next request passes it on to the process.
+func (s *Supervisor) SetRank(rank cluster.SplitRank) { s.rank.Store(rank) }
+
+// AwaitEnded waits until the witness shows that a node's watchdog has ended its workloads. It returns an error
+// only when ctx ends.
+func (s *Supervisor) AwaitEnded(ctx context.Context, node cluster.NodeID) error {
+	for {
+		if a, err := s.ask(ctx, false); err == nil && a.Ended.Has(node) {
+			return nil
+		}
+		if err := wait.Sleep(ctx, endedPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// checkPower ends the wait for a silent claim if that node is off. It returns at once.
+func (s *Supervisor) checkPower(claim qdisk.SilentClaim) {
+	if claim.Node == 0 || !s.checkingPower.CompareAndSwap(false, true) {
+		return
+	}
+	go func() {
+		defer s.checkingPower.Store(false)
+		if s.PoweredOff(context.Background(), s.conf.Load(), claim.Node) {
+			s.off.Store(claim)
+		}
+		time.Sleep(powerPause)
+	}()
+}

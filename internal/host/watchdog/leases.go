@@ -1,0 +1,82 @@
+package watchdog
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// leasesFormat is the version of leasePage.
+const leasesFormat = 1
+
+// Leases is a page of memory that the watchdog process of a pair shares with qdiskd. It outlives both processes,
+// and no access to it blocks. Its times are values of Uptime.
+type Leases struct{ page *leasePage }
+
+type leasePage struct {
+	format  atomic.Int64
+	witness atomic.Int64 // end of the lease on the witness; qdiskd writes it, and the watchdog process all others
+	ring    atomic.Int64 // end of the ring lease
+
+	ringLease, device atomic.Int64 // see Leases.Enforced
+}
+
+// OpenLeases maps the page of the given run directory, which must be emptied at boot.
+func OpenLeases(runDir string) (Leases, error) {
+	f, err := os.OpenFile(filepath.Join(runDir, "leases"), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return Leases{}, err
+	}
+	defer f.Close()
+	size := int(unsafe.Sizeof(leasePage{}))
+	// Allocate the page now, because a write to a hole in a full file system would raise SIGBUS.
+	err = unix.Fallocate(int(f.Fd()), 0, 0, int64(size))
+	memory, merr := unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	if err = errors.Join(err, merr); err != nil {
+		return Leases{}, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	page := (*leasePage)(unsafe.Pointer(&memory[0]))
+	if page.format.CompareAndSwap(0, leasesFormat); page.format.Load() != leasesFormat {
+		return Leases{}, fmt.Errorf("%s has format %d; expected %d", f.Name(), page.format.Load(), leasesFormat)
+	}
+	return Leases{page}, nil
+}
+
+// Witness returns the end of the lease on the witness.
+func (l Leases) Witness() time.Duration { return time.Duration(l.page.witness.Load()) }
+
+// SetWitness sets the end of the lease on the witness.
+func (l Leases) SetWitness(until time.Duration) { l.page.witness.Store(int64(until)) }
+
+// Enforced returns the length of the ring lease and the timeout of the watchdog device. Both are 0 unless the
+// watchdog process enforces the leases.
+func (l Leases) Enforced() (ringLease, device time.Duration) {
+	ringLease, device = time.Duration(l.page.ringLease.Load()), time.Duration(l.page.device.Load())
+	if ringLease == 0 || device == 0 {
+		return 0, 0
+	}
+	return ringLease, device
+}
+
+func (l Leases) enforce(ringLease, device time.Duration) {
+	l.page.ringLease.Store(int64(ringLease))
+	l.page.device.Store(int64(device))
+}
+
+// left returns how long the later of the two leases lasts. It is not positive once both have expired.
+func (l Leases) left() time.Duration {
+	return max(l.Witness(), time.Duration(l.page.ring.Load())) - Uptime()
+}
+
+// Uptime returns CLOCK_BOOTTIME, which all processes of one boot share and which advances during a suspend.
+func Uptime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // the call cannot fail for this clock
+	return time.Duration(t.Nano())
+}
