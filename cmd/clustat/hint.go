@@ -42,7 +42,10 @@ func rebootHint(st cluster.Status) string {
 
 // fencingHint explains why the services of a quorate cluster wait for fencing, or returns "".
 func fencingHint(st cluster.Status) string {
-	const override = "If you have verified that a node is powered off, run fence_ack_manual NODE.\n"
+	override := ""
+	if slices.ContainsFunc(st.Fencing, func(f cluster.Fencing) bool { return !f.Running }) {
+		override = "If you have verified that a node is powered off, run fence_ack_manual NODE.\n"
+	}
 	var nodes []string
 	failures := ""
 	for _, f := range st.Fencing {

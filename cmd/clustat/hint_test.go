@@ -46,3 +46,11 @@ func TestHintNamesTheFailingFenceDevice(t *testing.T) {
 		t.Errorf("hint = %q; want %q and the remedy", got, want)
 	}
 }
+
+func TestHintOffersNoAcknowledgementForARunningNode(t *testing.T) {
+	st := cluster.Status{Quorate: true, Members: []cluster.Member{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}},
+		Fencing: []cluster.Fencing{{Node: 1, LastError: "a is running the cluster", Running: true}}}
+	if got := fencingHint(st); !strings.Contains(got, "a is running the cluster") || strings.Contains(got, "fence_ack_manual") {
+		t.Errorf("hint = %q; want the cause without the remedy", got)
+	}
+}

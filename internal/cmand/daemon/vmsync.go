@@ -156,7 +156,7 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 		case status.Problem != "":
 			return wire.Answer{Result: cluster.Failure, Problem: status.Problem}, nil
 		case status.Current() && !stamped && c.QuorumDisk == nil:
-			behind = []string{"the node that has left"}
+			behind = []string{"the node that has left or is not yet fenced"}
 		case status.Current() && !stamped:
 			behind = []string{"the quorum disk"}
 		case status.Current():

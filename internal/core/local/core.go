@@ -25,6 +25,7 @@ type Core struct {
 	persisting int      // number of unfinished Persist tasks, which write cluster.conf and the quorum record
 	deferred   []Effect // effects that must wait; see Core.defers
 	lag        lag
+	contact    contact
 
 	intent intentStore
 
@@ -91,6 +92,7 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}
 	maps.Copy(c.records.stored, self.Records)
 	c.expected = self.Expected
+	c.contact = contact{proven: c.moment(), next: c.moment()}
 	c.heartbeatAt, c.auditAt = now.Add(replica.HeartbeatInterval), now.Add(auditTime)
 	c.checkAt = now.Add(c.Conf().StatusPollInterval)
 	return c
@@ -138,13 +140,16 @@ func (c *Core) Deliver(now time.Time, d cluster.Delivery) []Effect {
 	if d.Message != nil {
 		if d.Message.From == c.local {
 			c.isolation.stopping = false
-			c.lag.received(d.Message.Data)
+			if sent, ok := c.lag.received(d.Message.Data); ok {
+				c.contact.heartbeatReturned(sent, now)
+			}
 		}
 		if d.Message.From == c.local && len(c.pending) > 0 {
 			c.markOrdered(d.Message.Data)
 		}
 	} else {
 		c.watchQuorum(*d.View)
+		c.replica.SetAbsent(c.wasAbsent())
 	}
 	c.applyOutput(c.replica.Deliver(now, d))
 	if m := c.replica.Manager(); m != nil && m.ExpectedOverride > 0 && !c.lostAt.IsZero() {

@@ -22,7 +22,7 @@ func (c *Core) nextHeartbeat() time.Time {
 
 // heartbeat multicasts this node's heartbeat, and evicts the members whose heartbeats have stopped.
 func (c *Core) heartbeat() {
-	c.lag.sent(c.send(replica.Message{Beat: c.timestamp()}), c.now)
+	c.lag.sent(c.send(replica.Message{Beat: c.timestamp()}), c.moment())
 	for _, s := range c.replica.Silent(c.now) {
 		c.log(LevelWarn, "no heartbeat; evicting member", "node", s.Node, "for", s.For.Round(time.Second))
 		c.send(s.Evict())

@@ -100,7 +100,11 @@ func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 		c.emit(r)
 		return
 	}
-	c.intent.held = append(c.intent.held, heldReply{r, m, m.Revision, c.now.Add(intentTimeout)})
+	deadline := c.now.Add(intentTimeout)
+	if m.MayResumeUnaware() {
+		deadline = deadline.Add(m.Timeouts().Absence)
+	}
+	c.intent.held = append(c.intent.held, heldReply{r, m, m.Revision, deadline})
 }
 
 // releaseReplies sends the held replies whose changes are durable. If the quorum has changed or the wait has

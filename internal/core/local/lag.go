@@ -21,19 +21,24 @@ type lag struct {
 
 type sentBeat struct {
 	data []byte
-	at   time.Time
+	at   moment
 }
 
-func (l *lag) sent(data []byte, now time.Time) {
-	l.beats = slices.DeleteFunc(l.beats, func(b sentBeat) bool { return now.Sub(b.at) > maxLag })
+func (l *lag) sent(data []byte, now moment) {
+	l.beats = slices.DeleteFunc(l.beats, func(b sentBeat) bool { return now.monotonic.Sub(b.at.monotonic) > maxLag })
 	l.beats = append(l.beats, sentBeat{data, now})
 }
 
-// received processes a message that corosync has delivered back to this node.
-func (l *lag) received(data []byte) {
-	if i := slices.IndexFunc(l.beats, func(b sentBeat) bool { return bytes.Equal(b.data, data) }); i >= 0 {
-		l.delivered, l.beats = l.beats[i].at, l.beats[i+1:]
+// received processes a message that corosync has delivered back to this node. If it is a recent heartbeat, received
+// returns when it was sent.
+func (l *lag) received(data []byte) (sent moment, ok bool) {
+	i := slices.IndexFunc(l.beats, func(b sentBeat) bool { return bytes.Equal(b.data, data) })
+	if i < 0 {
+		return moment{}, false
 	}
+	sent = l.beats[i].at
+	l.delivered, l.beats = sent.monotonic, l.beats[i+1:]
+	return sent, true
 }
 
 // lags reports whether the replica may be more than maxLag behind the cluster. After a pause of cmand, corosync

@@ -64,6 +64,7 @@ type Replica struct {
 
 	lastReceived map[cluster.NodeID]time.Time // when the latest message of each member was delivered
 	alone        time.Time                    // until this time, this node may have missed heartbeats
+	absent       bool                         // see SetAbsent
 
 	codec *Codec
 	out   Output
@@ -151,6 +152,10 @@ func (r *Replica) SetNodeStates(a rgmanager.NodeStates) {
 // SetExpected records the expected votes that an administrator has set, for this node's hello in later view
 // changes. 0 means as in cluster.conf.
 func (r *Replica) SetExpected(votes int) { r.self.Expected = votes }
+
+// SetAbsent records, before a view is delivered, whether this node has been out of contact for longer than
+// timing.Timeouts.Absence.
+func (r *Replica) SetAbsent(absent bool) { r.absent = absent }
 
 // Deliver processes the next message or membership change from corosync.
 func (r *Replica) Deliver(now time.Time, d cluster.Delivery) Output {

@@ -49,12 +49,21 @@ func (r *Replica) enter(v cluster.View) {
 	}
 	r.extendDigest(0, fmt.Appendln(nil, v.Ring, v.Online, v.Members, v.Quorate))
 	r.view = v
-	if r.status == Normal && !joined && len(r.recovering) == 0 {
-		r.membership(rgmanager.View{Left: v.Left, Lapsed: !r.keepsQuorum(before, v)}, nil)
+	quorate, needsHellos := r.keepsQuorum(before, v), false
+	if r.manager != nil && r.manager.MayHaveContinuedWithout(r.stayed(before, v)) {
+		// Each member knows only whether it was absent itself, so several members must exchange hellos.
+		needsHellos = len(v.Members) > 1
+		if quorate && r.absent {
+			quorate = false
+			r.warn("this node was out of contact for more than %v; other nodes may have run the cluster meanwhile", r.manager.Timeouts().Absence)
+		}
+	}
+	if r.status == Normal && !joined && len(r.recovering) == 0 && !needsHellos {
+		r.membership(rgmanager.View{Left: v.Left, Lapsed: !quorate}, nil)
 		return
 	}
 	next := &viewChange{hellos: map[cluster.NodeID]hello{}, left: v.Left, key: fmt.Sprintf("%s %v", v.Ring, v.Members),
-		quorate: r.keepsQuorum(before, v), upToDate: r.status == Normal}
+		quorate: quorate, upToDate: r.status == Normal}
 	if old := r.change; old != nil {
 		next.left, next.quorate, next.upToDate = append(old.left, v.Left...), old.quorate && next.quorate, old.upToDate
 	}
@@ -86,6 +95,17 @@ func (r *Replica) keepsQuorum(before, v cluster.View) bool {
 		along = before.Online // nodes have only left, so KeepsQuorum need not count votes; v.Quorate decides
 	}
 	return before.Quorate && (r.manager == nil || r.manager.KeepsQuorum(before.Online, along))
+}
+
+// stayed returns the nodes that are known to have come from one view into the next together with this node.
+func (r *Replica) stayed(before, v cluster.View) cluster.NodeIDs {
+	known := before.Members
+	if r.followsDirectly(before, v) {
+		known = before.Online
+	}
+	return slices.DeleteFunc(slices.Clone(known), func(id cluster.NodeID) bool {
+		return !v.Online.Has(id) || slices.Contains(v.Left, cluster.Departure{Node: id, Reason: cluster.NodeDown})
+	})
 }
 
 // followsDirectly reports whether the ring sequence number proves that no other quorum formed between two views.

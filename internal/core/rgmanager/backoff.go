@@ -205,7 +205,7 @@ func (m *Manager) noteAttempt(s *service, id cluster.NodeID, level, format strin
 }
 
 // BackoffKind tells what a timer (the action Wait) waits for: the next start or resume attempt, or the time at
-// which a VM counts as stable. It is NoBackoff for all other timers.
+// which a VM or the membership counts as stable. It is NoBackoff for all other timers.
 type BackoffKind int
 
 // The kinds of back-off waits.
@@ -215,7 +215,8 @@ const (
 	UntilStable
 )
 
-var backoffKinds = map[purpose]BackoffKind{retryTimer: UntilAttempt, resumeTimer: UntilAttempt, resumedTimer: UntilStable, stableTimer: UntilStable}
+var backoffKinds = map[purpose]BackoffKind{retryTimer: UntilAttempt, resumeTimer: UntilAttempt, resumedTimer: UntilStable, stableTimer: UntilStable,
+	absenceTimer: UntilStable}
 
 // Quiet reports whether an action or an event belongs to an endless retry, such as that of a failed VM start.
 // The daemon omits those from its log. No decision depends on the result.

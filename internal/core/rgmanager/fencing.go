@@ -189,6 +189,11 @@ func (m *Manager) acknowledged(ev Acknowledged) {
 			Problem: "node " + m.nodeName(ev.Node) + " is not waiting to be fenced"})
 		return
 	}
+	if m.protocol >= featureRefuseAck && m.foundRunning(ev.Node) {
+		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.InvalidOperation, Problem: "node " + m.nodeName(ev.Node) +
+			" was running when it was last asked; if you have just powered it off, try again in half a minute"})
+		return
+	}
 	if ev.Incarnation != n.Incarnation { // the node rejoined after the confirmation and was lost again
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.InvalidOperation, Problem: "node " + m.nodeName(ev.Node) + " has rejoined the cluster in the meantime"})
 		return

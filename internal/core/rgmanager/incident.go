@@ -14,7 +14,12 @@ import (
 // on it.
 func (m *Manager) incident(s *service) *cluster.Incident {
 	switch {
-	case !m.Quorate || m.Maintenance.On || s.Frozen:
+	case m.Maintenance.On || s.Frozen:
+		return nil
+	case !m.Quorate:
+		if len(m.Stale.Awaited) > 0 && m.shouldRun(s) && !(m.LapsedInPlace && m.mayRunOnMember(s)) {
+			return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: m.staleProblem()}
+		}
 		return nil
 	case m.impairedCause(s) != "":
 		return &cluster.Incident{Kind: cluster.IncidentImpaired, Cause: m.impairedCause(s)}

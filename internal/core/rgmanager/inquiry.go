@@ -126,6 +126,12 @@ func (m *Manager) inquired(ev Inquired) {
 	}
 }
 
+// foundRunning reports whether a victim has answered the latest inquiry, and is spared for that reason.
+func (m *Manager) foundRunning(id cluster.NodeID) bool {
+	code := m.node(id).Victim.Error.Code
+	return (code == whyRunsCluster || code == whyRunsGuests || code == whyYields) && m.timerRuns(inquiryTimer, id)
+}
+
 // spareAtStartup shows why a victim is not fenced, and logs each new reason once.
 func (m *Manager) spareAtStartup(id cluster.NodeID, code reason.Code) {
 	if v := &m.node(id).Victim; v.Error.Code != code {

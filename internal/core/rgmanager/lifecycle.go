@@ -72,6 +72,7 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	inquiryTimer:  {awaitAck},
 	ringTimer:     {fenceClaimed},
 	outliveTimer:  {fencePending, fencing, fenceClaimed, awaitAck},
+	absenceTimer:  {fencePending, fencing, fenceClaimed, awaitAck},
 	evacuateTimer: {leaving, released},
 	departTimer:   {ready, leaving},
 	doubtTimer:    {ready},

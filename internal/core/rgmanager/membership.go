@@ -15,7 +15,8 @@ func (m *Manager) membership(ev View) {
 	m.interruptSwitch("the cluster membership changed")
 	m.speak(ev.Protocol)
 	m.noteJoins(ev)
-	wasQuorate := m.Quorate
+	wasQuorate, wasOnline, yield := m.Quorate, m.online(), m.splitDelay(ev)
+	defer m.noteLapse(ev, wasQuorate)
 	if !wasQuorate || ev.Lapsed {
 		m.restoreIntent(ev.Intent, ev.ColdStart)
 	}
@@ -58,6 +59,7 @@ func (m *Manager) membership(ev View) {
 		superseded := m.mayBeSuperseded(ev.Latest)
 		m.Tracker.Form(m.quorumView(), ev.Latest)
 		m.form(superseded)
+		m.timeAbsences(m.nodeIDs())
 		m.intentChanged()
 		return
 	}
@@ -81,10 +83,11 @@ func (m *Manager) membership(ev View) {
 			m.answerLost(s, id)
 		}
 		if !m.node(id).isMember() {
-			m.nodeLost(id, delay)
+			m.nodeLost(id, delay+yield)
 		}
 	}
 	m.ringLost(delay)
+	m.timeAbsences(wasOnline)
 	for _, id := range joined {
 		m.admit(id)
 	}

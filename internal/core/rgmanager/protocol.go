@@ -8,6 +8,13 @@ const (
 	NewestProtocol = 13 // release 0.6.0
 )
 
+// The features of protocol 13 for nodes that lose contact with each other.
+const (
+	featureAbsence   = 13 // members that hung need the same proof as ones that have started
+	featureSplitRank = 13 // the loser of a two_node split delays its fencing
+	featureRefuseAck = 13 // fence_ack_manual is refused for a node that answers
+)
+
 // speak switches to the protocol version of a view. 0 keeps the current version.
 func (m *Manager) speak(protocol int) {
 	if protocol > m.protocol {
@@ -15,5 +22,11 @@ func (m *Manager) speak(protocol int) {
 	}
 	if protocol != 0 {
 		m.protocol = protocol
+	}
+	if m.protocol < featureAbsence {
+		m.LapsedInPlace = false
+		for _, id := range m.nodeIDs() {
+			m.stopTimer(absenceTimer, id)
+		}
 	}
 }

@@ -30,11 +30,15 @@ func (m *Manager) WritesEpochStamp() bool { return m.quorumView().WritesEpochSta
 
 // EpochStampDurable reports whether the absent nodes either cannot form a quorum, or would detect that they have
 // missed the changes so far. No change is acknowledged until then.
-func (m *Manager) EpochStampDurable() bool { return m.Tracker.Durable(m.epochView()) }
+func (m *Manager) EpochStampDurable() bool {
+	return m.Tracker.Durable(m.epochView()) && !m.MayResumeUnaware()
+}
 
 // Outdated reports whether the members are waiting for an absent node that may have newer state. During that
-// time they leave the vote of the quorum device to the other nodes, unless the cluster is only restarting.
-func (m *Manager) Outdated() bool { return m.Tracker.Outdated(m.quorumView()) && !m.restartsInPlace() }
+// time they leave the vote of the quorum device to the other nodes, unless their own services still need it.
+func (m *Manager) Outdated() bool {
+	return m.Tracker.Outdated(m.quorumView()) && !m.restartsInPlace() && !m.LapsedInPlace
+}
 
 // OthersMayRunAlone reports whether nodes can form a quorum without these members, who must then prove that
 // they have missed nothing.

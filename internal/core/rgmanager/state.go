@@ -20,6 +20,9 @@ type state struct {
 	// ExpectedOverride is the expected votes set with cman_tool expected -e. 0 means that cluster.conf
 	// determines them.
 	ExpectedOverride int `json:"Forced,omitempty"`
+	// LapsedInPlace is set while members wait for newer state with their services running, because corosync has kept
+	// its quorum.
+	LapsedInPlace bool `json:",omitempty" since:"13"`
 	// Formed is set once the cluster has had quorum. Until then, there is no service state to report.
 	Formed bool
 	// JoinedAt is when a node or a cmand last joined a pair with a witness. It is 0 until the next timestamp.

@@ -46,7 +46,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			member(id, m.nodeName(id), false)
 		}
 		if v := n.Victim; n.victim() {
-			f := cluster.Fencing{Node: id, Since: m.Shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String()}
+			f := cluster.Fencing{Node: id, Since: m.Shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String(), Running: m.foundRunning(id)}
 			for _, a := range v.Tried {
 				f.Tried = append(f.Tried, a.shown())
 			}

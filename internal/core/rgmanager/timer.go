@@ -42,6 +42,7 @@ const (
 	inquiryTimer     purpose = "inquiry"  // pause before the members ask about the node again
 	ringTimer        purpose = "ring"     // deadline to leave the membership after an agent reported success
 	outliveTimer     purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
+	absenceTimer     purpose = "absence"  // Timeouts.Absence, counted from the loss of the node
 	unfenceTimer     purpose = "unfence"  // pause before the node retries unfencing
 	departTimer      purpose = "depart"   // pause before a leaving node is asked again which services it runs
 	doubtTimer       purpose = "doubt"    // pause before the node is asked again about unknown service states

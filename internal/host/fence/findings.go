@@ -1,7 +1,6 @@
 package fence
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,7 +60,6 @@ func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Fi
 		r.required(n)
 	}
 	r.samePlug()
-	r.race()
 	r.fabric()
 	r.scsiKeys()
 	return r.found
@@ -304,34 +302,6 @@ func (r *report) samePlug() {
 				r.add(conf.Warning, n.Name, "", l.device, "clusternodes %q and %q are fenced through the same %s (see device %q); each node needs its own", other, n.Name, where, l.device)
 			}
 		}
-	}
-}
-
-// race reports a two-node cluster whose nodes would fence each other at the same moment if the network
-// between them failed.
-func (r *report) race() {
-	if !r.cfg.TwoNode || len(r.cfg.Nodes) != 2 {
-		return
-	}
-	var delays []string
-	for i := range r.cfg.Nodes {
-		n := &r.cfg.Nodes[i]
-		var lines []line
-		for _, m := range n.Fence {
-			lines = append(lines, r.lines(n, m.Devices)...)
-		}
-		// Skip fence_kdump, which only waits for a crashed node. The delay of the first remaining device
-		// determines which node is fenced first.
-		lines = slices.DeleteFunc(lines, func(l line) bool { return strings.HasSuffix(l.agent, "fence_kdump") })
-		if len(lines) == 0 || lines[0].program() != nil {
-			return
-		}
-		delay, _ := lines[0].value("delay")
-		delays = append(delays, cmp.Or(delay, "0"))
-	}
-	if delays[0] == delays[1] {
-		one := r.cfg.Nodes[0].Name
-		r.add(conf.Advice, one, "", "", `if the cluster network fails, the two nodes may fence each other (fence race); set delay="15" on the <device> of the node that should survive, such as %q`, one)
 	}
 }
 

@@ -171,6 +171,8 @@ type Fencing struct {
 	Since     int64  `json:"since"`    // seconds since the epoch
 	Attempts  int    `json:"attempts"` // number of failed passes through all of the node's fence methods
 	LastError string `json:"last_error,omitempty"`
+	// Running is set while the latest inquiry has found the node running. fence_ack_manual is then refused.
+	Running bool `json:"running,omitempty"`
 	// Tried lists the fence agent runs of the latest pass through the node's fence methods, oldest first,
 	// whichever member ran them.
 	Tried []Attempt `json:"tried,omitempty"`

@@ -1,7 +1,9 @@
 package conf
 
 import (
+	"path"
 	"slices"
+	"time"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -11,7 +13,7 @@ func (c *Config) ChosenWinner() cluster.NodeID {
 	if len(c.Nodes) != 2 {
 		return 0
 	}
-	switch a, b := c.fenceDelay(c.Nodes[0]), c.fenceDelay(c.Nodes[1]); {
+	switch a, b := c.FenceDelay(c.Nodes[0]), c.FenceDelay(c.Nodes[1]); {
 	case a > b:
 		return c.Nodes[0].ID
 	case b > a:
@@ -20,15 +22,21 @@ func (c *Config) ChosenWinner() cluster.NodeID {
 	return 0
 }
 
-// fenceDelay returns the seconds that the devices of a node's first method wait before they fence it.
-func (c *Config) fenceDelay(n Node) (seconds int) {
-	if len(n.Fence) == 0 {
+// FenceDelay returns how long the devices of a node's first method wait before they fence it. A method with
+// fence_kdump is skipped, because it fails for a node that is running.
+func (c *Config) FenceDelay(n Node) (delay time.Duration) {
+	isKdump := func(d Device) bool {
+		return slices.ContainsFunc(c.FenceDevices, func(fd FenceDevice) bool { return fd.Name == d.Name && path.Base(fd.Agent) == "fence_kdump" })
+	}
+	i := slices.IndexFunc(n.Fence, func(m FenceMethod) bool { return !slices.ContainsFunc(m.Devices, isKdump) })
+	if i < 0 {
 		return 0
 	}
-	for _, d := range n.Fence[0].Devices {
-		seconds += max(atoi(c.deviceAttr(d, "delay")), 0)
+	const longest = 24 * 60 * 60
+	for _, d := range n.Fence[i].Devices {
+		delay += time.Duration(min(max(atoi(c.deviceAttr(d, "delay")), 0), longest)) * time.Second
 	}
-	return seconds
+	return delay
 }
 
 // deviceAttr returns the value that the agent of a <device> receives for an attribute with one of the given names.

@@ -36,6 +36,7 @@ const (
 	membershipMargin = 2 * time.Second
 	fabricMargin     = 10 * time.Second
 	watchdogMargin   = 9 * time.Second
+	absenceMargin    = 8 * time.Second
 )
 
 // Settings are the values of cluster.conf that the timeouts depend on.
@@ -65,6 +66,7 @@ type Timeouts struct {
 	Stale        time.Duration // the node no longer reports its state as current
 	Withdraw     time.Duration // a node that keeps the others from forming a membership stops its corosync
 	LinkRecovery time.Duration // the other nodes have a working membership again
+	Absence      time.Duration // the node must assume that nodes which it then loses have run the cluster without it
 	Lease        time.Duration // cmand stops feeding the watchdog process
 	StopServices time.Duration // cmand stops the local <service>s
 	VMKill       time.Duration // the watchdog process kills the local VMs
@@ -88,6 +90,7 @@ func Derive(s Settings) Timeouts {
 	if s.Nodes > 2 {
 		outlast = t.LinkRecovery
 	}
+	t.Absence = outlast + absenceMargin
 	t.Lease = max(t.Stale, outlast+Feed-half)
 	t.VMKill, t.Reset = t.Lease+half, t.Lease+s.Inquorate
 	if s.Stall > 0 {

@@ -53,6 +53,7 @@ func TestInequalities(t *testing.T) {
 			ascending("T9", d.Withdraw+CorosyncExit+detection+second, d.LinkRecovery, min(d.StopServices, d.VMKill-Feed))
 		}
 		ascending("T10", CorosyncExit+detection+Heartbeat, d.Rejoin)
+		ascending("T12", 2*Heartbeat+detection+10*second, d.Absence)
 		ascending("T11", Heartbeat+s.Token+d.Consensus+s.Stall+Feed, d.StopServices, d.VMKill)
 	})
 }

@@ -80,7 +80,7 @@ var exemptions = []exemption{
 	// Disturbances, which whole.go ends.
 	{
 		name: "two-node-split", from: afterSplit,
-		reason:  "With two_node, each half of a partition or hang has quorum and its own state.",
+		reason:  "With two_node, each half of a partition has quorum and its own state. Without stale_state=wait, so has a node that hangs.",
 		ends:    whenWhole,
 		applies: until(twoNodeSplit),
 	}, {
@@ -98,11 +98,6 @@ var exemptions = []exemption{
 		reason:  "cman_tool expected lets nodes continue without the changes that they missed.",
 		ends:    whenWhole,
 		applies: inQuorumAfter(forcedQuorum),
-	}, {
-		name: "stale-thaw", from: append([]check{i13Start}, afterLostState...),
-		reason:  "Without a quorum disk, a node that hung cannot tell whether its peer failed at once, or ran alone first.",
-		ends:    whenWhole,
-		applies: until(staleThaw),
 	}, {
 		name: "record-not-in-quorum", from: []check{i13Start},
 		reason: "After a wipe or cman_tool expected, a quorum formed in which no node has the acknowledged record.",

@@ -92,7 +92,7 @@ var rareExemptions = []string{
 	"forced-quorum", "found-during-drain", "healed-since-prediction", "last-of-two-waits",
 	"majority-gone", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
 	"reported-duplicate", "requester-ended", "slow-system-disk", "unseen-manual-copy",
-	"dependant-races-fencing", "left-in-order", "restart-after-failed-store", "stale-thaw", "unproven-guest", "unwatched-record",
+	"dependant-races-fencing", "left-in-order", "record-not-in-quorum", "restart-after-failed-store", "unproven-guest", "unwatched-record",
 	"false-alarm", "isolated-service", "restarting-node", "unlocated-dependency", "unexplained-disk-epoch",
 }
 

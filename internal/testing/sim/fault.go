@@ -33,6 +33,8 @@ func (s *Sim) do(c scenario.Command) {
 	switch o.verb {
 	case "cut":
 		s.topology()
+	case "split":
+		s.split()
 	case "part":
 		for _, h := range o.nodes {
 			for _, other := range o.nodes {
@@ -173,7 +175,7 @@ func (o order) happen(s *Sim, h *host) {
 				h.proc.stall(h.hangs)
 			}
 			s.topology()
-			s.after(int64(o.number), func() { h.thaws(); s.topology() })
+			s.after(int64(o.number), s.topology)
 		}
 	case "mute":
 		h.MutedUntil = s.now + int64(o.number)

@@ -20,14 +20,16 @@ type scheduleGenerator struct {
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
 	{name: "random", schedule: New, share: 20},
+	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
+	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},
-	{name: "services", schedule: NewServices, share: 10},
+	{name: "services", schedule: NewServices, share: 8},
 	{name: "faults", schedule: NewFaults, share: 7},
 	{name: "probes", schedule: NewProbes, share: 3, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`impaired .*its disk requests fail`),
 		regexp.MustCompile(`impaired .*idle or stalled`),
 	}},
-	{name: "maintenance", schedule: NewMaintenance, share: 10},
+	{name: "maintenance", schedule: NewMaintenance, share: 9},
 	{name: "outages", schedule: newOutage, share: 7},
 	{name: "device", schedule: NewDevice, share: 7},
 	{name: "histories", schedule: NewHistory, share: 7},

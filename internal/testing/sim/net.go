@@ -209,7 +209,11 @@ func (s *Sim) form() {
 		for _, h := range s.hosts {
 			h.apart = h.apart || h.lied != nil && slices.Contains(hosts, h.lied) && !slices.Contains(hosts, h)
 		}
-		if apart := func(h *host) bool { return h.corosync && !slices.Contains(hosts, h) }; s.set.twoNode && slices.ContainsFunc(s.hosts, apart) {
+		apart := func(h *host) bool {
+			mustProve := s.set.waits && h.hangs > s.now
+			return h.corosync && !slices.Contains(hosts, h) && !mustProve
+		}
+		if s.set.twoNode && slices.ContainsFunc(s.hosts, apart) {
 			s.disturb(twoNodeSplit)
 		}
 		r.verdict(r.count())

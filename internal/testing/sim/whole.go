@@ -18,7 +18,6 @@ const (
 	doubleVote    disturbance = "double vote"         // two rings hold the vote of the quorum device
 	wipe          disturbance = "wipe"                // of a node's state directory
 	forcedQuorum  disturbance = "forced quorum"       // by cman_tool expected
-	staleThaw     disturbance = "stale thaw"          // a hung node resumes its quorum after another quorum has ended
 	tampering     disturbance = "tampering"           // a service was started or moved with virsh, or doubled by a lie
 	failedStop    disturbance = "failed stop"         // a stop or a probe of a service failed
 )
@@ -50,20 +49,6 @@ func (s *Sim) disturbService(d disturbance, service string) {
 		p.first = s.now
 	}
 	s.disturbances[scope{d, service}] = p
-}
-
-// thaws notes a host that resumes after a hang, if other nodes had a quorum without it and none of them can tell
-// it so. Only a quorum disk keeps a trace of that quorum.
-func (h *host) thaws() {
-	p := h.proc
-	if p == nil || !p.quorate || !p.core.Conf().DisjointQuorums() || p.core.Conf().QuorumDisk != nil {
-		return
-	}
-	wentOn := func(o *host) bool { return o.disk.record.Latest() > h.disk.record.Latest() }
-	stillQuorate := func(o *host) bool { return wentOn(o) && o.proc != nil && o.proc.hasQuorum() && o.hangs <= h.s.now }
-	if slices.ContainsFunc(h.s.hosts, wentOn) && !slices.ContainsFunc(h.s.hosts, stillQuorate) {
-		h.s.disturb(staleThaw)
-	}
 }
 
 // disturbed reports whether a scope has not been whole since such a disturbance.
