@@ -84,6 +84,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	c.noteProgress()
 	c.followNodeStates(out.Events, out.Loaded)
 	c.syncIntent()
+	c.followDeviceQuestion(out.Events)
 	c.followLeaveAll(out.Events)
 	c.depart()
 	c.setLeaveDeadline()

@@ -30,12 +30,30 @@ func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
 // device normally stops voting briefly while it decides on a new membership.
 const deviceLossDelay = 5 * time.Second
 
-// SetDevice records the status of the quorum device. device is nil if there is none.
+// SetDevice records the status of the quorum device. device is nil if there is none. A vote that returns makes Tick
+// due, which reports it.
 func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
-	if c.deviceKnown = true; device == nil || device.Voting {
-		c.deviceLostAt = time.Time{}
-	} else if c.deviceLostAt.IsZero() {
+	votes, wasLost := device == nil || device.Voting, !c.deviceLostAt.IsZero()
+	switch c.deviceKnown = true; {
+	case votes && wasLost:
+		c.deviceLostAt, c.heartbeatAt = time.Time{}, now
+	case !votes && !wasLost:
 		c.deviceLostAt = now
+	}
+}
+
+// followDeviceQuestion restarts deviceLossDelay when the manager asks for the device's state, because this node has
+// joined or another is leaving. An answer that the device is lost then rests on a status from after the question.
+func (c *Core) followDeviceQuestion(events []rgmanager.Event) {
+	m := c.replica.Manager()
+	if m == nil || c.deviceLostAt.IsZero() || !m.AsksForDevice(c.local) {
+		return
+	}
+	for _, ev := range events {
+		switch ev.(type) {
+		case rgmanager.View, rgmanager.Leaving:
+			c.deviceLostAt = c.now
+		}
 	}
 }
 

@@ -49,6 +49,32 @@ func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
 	return n.isMember() && (n.DeviceLost != ev.Lost || n.DeviceUnreported)
 }
 
+// AsksForDevice reports whether a member owes a report of the quorum device.
+func (m *Manager) AsksForDevice(id cluster.NodeID) bool { return m.node(id).DeviceUnreported }
+
+// featureDeviceRecheck is the protocol version from which an earlier report of a lost device stops no cluster.
+const featureDeviceRecheck = 13
+
+// recheckDevice asks the staying nodes to report the quorum device again, if their earlier reports would stop the
+// whole cluster.
+func (m *Manager) recheckDevice() {
+	staying := m.nodesWhere((*node).mayStay)
+	deviceDecides := !m.quorateAlone(staying) && m.conf.Tally(staying, staying, m.ExpectedOverride).Enough()
+	if m.protocol < featureDeviceRecheck || m.Stopping || !deviceDecides {
+		return
+	}
+	for _, id := range staying {
+		n := m.node(id)
+		n.DeviceUnreported = n.DeviceUnreported || n.DeviceLost
+	}
+}
+
+// rechecksDevice reports whether the answer to Manager.recheckDevice is due. It decides whether the services of a
+// leaving node move or stop, so they wait for it.
+func (m *Manager) rechecksDevice() bool {
+	return !m.Stopping && m.anyNode(func(n *node) bool { return n.stays() && n.DeviceLost && n.DeviceUnreported })
+}
+
 // withdraws reports whether the cluster is about to lose the node's vote through a planned stop.
 func (n *node) withdraws() bool { return n.leaves() || n.Departed }
 
@@ -74,7 +100,7 @@ func (m *Manager) quorateAlone(ids cluster.NodeIDs) bool {
 // followStop recomputes state.Stopping, and so begins or ends a stop of the whole cluster.
 func (m *Manager) followStop() {
 	stopping := m.Quorate && m.anyNode((*node).withdraws) && !m.quorateAlone(m.nodesWhere((*node).mayStay))
-	if stopping == m.Stopping {
+	if stopping == m.Stopping || stopping && m.rechecksDevice() {
 		return
 	}
 	m.Stopping = stopping

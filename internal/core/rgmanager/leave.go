@@ -35,6 +35,7 @@ func (m *Manager) beginLeave(ev Leaving) {
 	}
 	m.setNodeState(ev.Node, leaving)
 	m.forgetVacated(ev.Node)
+	m.recheckDevice()
 	if ev.HostShutdown {
 		n.Policy = m.conf.ShutdownPolicy
 	}
@@ -70,7 +71,7 @@ func (m *Manager) depart() {
 		if n.State != leaving && !stranded {
 			continue
 		}
-		if m.Quorate {
+		if m.Quorate && !m.rechecksDevice() {
 			m.vacateNode(id, stranded)
 		}
 		if !stranded && (!m.Quorate || m.OnlyVotes(id) && m.mayExit(id)) {
