@@ -127,3 +127,15 @@ func TestRebootNamesAForcedPowerOff(t *testing.T) {
 		t.Errorf("clusvcadm --reboot = %+v", got)
 	}
 }
+
+func TestFollowRebootShowsRisksAndWarnings(t *testing.T) {
+	risky := func(step cluster.RebootStep) *cluster.RebootPlan {
+		return &cluster.RebootPlan{State: cluster.PlanRunning, Risks: []string{"no failover"}, Nodes: []cluster.RebootNode{{Name: "node2", Step: step}}}
+	}
+	done := &cluster.RebootPlan{State: cluster.PlanDone, Nodes: []cluster.RebootNode{{Name: "node2", Step: cluster.RebootDone, Warning: "vm:web stays"}}}
+	serve(t, &rebootCmand{plans: []*cluster.RebootPlan{risky(cluster.RebootDraining), risky(cluster.RebootRebooting), done}})
+	want := "node2: draining\n  Risk: no failover\nnode2: rebooting\nnode2: done\n  Warning: vm:web stays\nSuccess: all nodes are done\n"
+	if got := clusvcadm("--reboot", "node2"); got.exit != 0 || !strings.HasSuffix(got.stdout, want) {
+		t.Errorf("clusvcadm --reboot node2 = %+v; want it to end with %q", got, want)
+	}
+}

@@ -125,6 +125,14 @@ func (v *rebootView) lines(ev wire.Event) []string {
 			line += "; the cluster continues without this command"
 		}
 		lines = append(lines, line)
+		if n.Warning != "" {
+			lines = append(lines, "  Warning: "+n.Warning)
+		}
+	}
+	for _, risk := range p.Risks {
+		if v.plan == nil || !slices.Contains(v.plan.Risks, risk) {
+			lines = append(lines, "  Risk: "+risk)
+		}
 	}
 	v.plan = p
 	return lines

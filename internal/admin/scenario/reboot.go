@@ -39,6 +39,9 @@ func (w *World) rebootStatus(*args) (text string) {
 	}
 	for _, n := range p.Nodes {
 		text += fmt.Sprintf("%s %s\n", n.Name, n.Step)
+		if n.Warning != "" {
+			text += "warning: " + n.Warning + "\n"
+		}
 	}
 	if p.Incident != nil {
 		return text + fmt.Sprintf("%s: %s\n", p.State, p.Incident.Cause)

@@ -69,6 +69,13 @@ func (m *Manager) unavailable(id cluster.NodeID) reason.Code {
 		return whyEvictionPending
 	case n.Drained:
 		return whyDrained
+	}
+	return m.unprepared(id)
+}
+
+// unprepared returns why a member cannot run services yet, or "" if it can.
+func (m *Manager) unprepared(id cluster.NodeID) reason.Code {
+	switch n := m.node(id); {
 	case !n.hasReported():
 		return whyNotProbed
 	case n.fabricFenced():

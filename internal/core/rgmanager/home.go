@@ -74,6 +74,8 @@ func (m *Manager) returnObstacle(s *service, online cluster.NodeIDs) reason.Reas
 		return reason.New(whyReturnsAfterJoin, m.nodeName(id))
 	case p != unpinned:
 		return m.whyReturnsLater(s, p)
+	case m.yielded(id):
+		return reason.New(whyReturnsAfterPlan, m.nodeName(id))
 	case !m.mayTry(s, id):
 		return reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem))
 	case m.onProbation(id):

@@ -64,6 +64,8 @@ type Manager struct {
 	// forecasting is set in the copy on which Manager.SimulateDrain simulates a drain, and forecastObstacles is the result.
 	forecasting       bool
 	forecastObstacles obstacles
+	// planHeld is set in a copy in which a rolling reboot takes no further step, but still gives its node back.
+	planHeld bool
 
 	// violation records the first invariant violation, such as a state transition that is missing from the
 	// tables lifecycleTransitions or transitions. Manager.CheckInvariants reports it to the tests.
@@ -192,6 +194,7 @@ func (m *Manager) apply(ev Event) {
 	switch ev := ev.(type) {
 	case View:
 		m.membership(ev)
+		m.downgradePlan()
 		m.markUnlisted()
 		m.updateWatchdogs()
 	case Request:

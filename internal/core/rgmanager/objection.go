@@ -71,6 +71,9 @@ func (m *Manager) lastObjection(r Request, s *service) string {
 // rejections explains why every node, apart from `except`, rejects a service or rates it lower. It returns ""
 // if some node does neither.
 func (m *Manager) rejections(s *service, except cluster.NodeID) string {
+	if why := m.hooksDelay(s); except == 0 && !why.IsZero() {
+		return why.String()
+	}
 	var reasons []string
 	rate := m.rater(s, m.eligible().Without(except))
 	for _, id := range cluster.NodeIDs(m.nodeIDs()).Without(except) {

@@ -234,9 +234,10 @@ func (m *Manager) SimulateDrain(id cluster.NodeID, o cluster.RebootOptions, pred
 		return err.Error()
 	}
 	t.predictFailure, t.request.ID = predictFailure, "none" // no reply ends the simulation
+	c := t.m
+	c.Rolling, c.planHeld = nil, false
 	t.underWay()
 	t.run()
-	c := t.m
 	own := filter(c.order, func(s *service) bool { return s.Owner == id })
 	c.actions, c.finds, c.activeSet = nil, nil, nil
 	c.Rolling = &rollingReboot{Turns: []turn{{Node: id, Options: o, Step: cluster.RebootDraining, BootID: c.node(id).BootID}}}

@@ -160,7 +160,7 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 	switch {
 	case s.Frozen:
 		return cluster.RiskSuspended, "frozen services do not fail over"
-	case m.Locked:
+	case m.Locked, !m.hooksDelay(s).IsZero():
 		return cluster.RiskSuspended, m.downCause(s)
 	}
 	kind, causes := cluster.RiskPlacement, []string{}
@@ -185,7 +185,7 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 func (m *Manager) forecast() (*dryRun, error) {
 	copied, err := m.clone()
 	if err == nil {
-		copied.Rebalance, copied.Rolling = nil, nil
+		copied.Rebalance, copied.planHeld = nil, true
 	}
 	return &dryRun{m: copied}, err
 }

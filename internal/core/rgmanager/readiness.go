@@ -79,6 +79,7 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 	if s.State != cluster.Started {
 		return
 	}
+	online = m.withReserve(online)
 	remains := func(o *service, id cluster.NodeID) bool { return o.takes(id) && !m.stopsWithNode(o, s.Owner) }
 	for _, id := range online {
 		works := id != s.Owner && (len(shown.NotReady) == 0 || m.notReady(s, id) == "")

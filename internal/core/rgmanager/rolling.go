@@ -74,6 +74,10 @@ type turn struct {
 	// Unmet and NoDevice are the node's defects before its hooks ran. The turn does not wait for their repair.
 	Unmet    []cluster.Need `json:",omitempty"`
 	NoDevice bool           `json:",omitempty"`
+	// Ailing lists the services that did not work before the drain, and have not worked since.
+	Ailing []string `json:",omitempty" since:"13"`
+	// Warning names the services that a finished turn could not bring back.
+	Warning reason.Reason `json:",omitzero" since:"13"`
 }
 
 // clone returns a copy that shares nothing that changes. p may be nil.
@@ -380,7 +384,7 @@ func (m *Manager) rebootStatus() *cluster.RebootPlan {
 	}
 	st := &cluster.RebootPlan{ID: p.ID, Began: p.Began, State: cluster.PlanDone}
 	for _, t := range p.Turns {
-		st.Nodes = append(st.Nodes, cluster.RebootNode{ID: t.Node, Name: m.nodeName(t.Node), Step: t.Step, By: t.By})
+		st.Nodes = append(st.Nodes, cluster.RebootNode{ID: t.Node, Name: m.nodeName(t.Node), Step: t.Step, By: t.By, Warning: t.Warning.Summary()})
 	}
 	switch t := p.current(); {
 	case p.stopped():
@@ -389,6 +393,9 @@ func (m *Manager) rebootStatus() *cluster.RebootPlan {
 		st.State, st.Waiting = cluster.PlanCancelling, m.RollingStep.Waiting.Summary()
 	case t != nil:
 		st.State, st.Waiting = cluster.PlanRunning, m.RollingStep.Waiting.Summary()
+		if t.empties() || t.Step == cluster.RebootRebooting {
+			st.Risks = m.rebootRisks(t.Node)
+		}
 	case p.Cancelled:
 		st.State = cluster.PlanCancelled
 	}

@@ -14,7 +14,7 @@ func (m *Manager) TryReboot(r RebootRequest, facts map[cluster.NodeID]cluster.Re
 	if err != nil {
 		return cluster.Failure, cluster.DryRun{Steps: []string{}, Problem: err.Error()}
 	}
-	t := &dryRun{m: c, predictFailure: predictFailure, facts: facts, request: Request{ID: r.ID}, DryRun: cluster.DryRun{Steps: []string{}}}
+	t := &dryRun{m: c, predictFailure: m.withSuspended(predictFailure), facts: facts, request: Request{ID: r.ID}, DryRun: cluster.DryRun{Steps: []string{}}}
 	t.underWay()
 	c.RollingStep.Incarnation = 0 // the task in progress is part of the dry run
 	t.step(r)
@@ -25,6 +25,11 @@ func (m *Manager) TryReboot(r RebootRequest, facts map[cluster.NodeID]cluster.Re
 	}
 	t.Warnings = append(t.Warnings, strings.Split(reply.Problem, "\n")[1:]...)
 	t.run()
+	for _, turn := range c.Rolling.Turns {
+		if !turn.Warning.IsZero() {
+			t.Warnings = append(t.Warnings, turn.Warning.Summary())
+		}
+	}
 	switch turn := c.Rolling.current(); {
 	case c.Rolling.stopped():
 		t.Problem = "the rolling reboot would stop at " + c.nodeName(turn.Node) + ": " + c.Rolling.Failure.Summary()
@@ -45,6 +50,7 @@ func (t *dryRun) endRebootTask(a RebootTask) {
 			t.Steps = append(t.Steps, "skip "+name+", which needs no reboot")
 		} else if done.Error == "" {
 			t.Steps = append(t.Steps, "drain "+name)
+			t.Warnings = append(t.Warnings, t.m.rebootRisks(a.On)...)
 		}
 	case cluster.RebootUpgrading:
 		if len(facts.Hooks) > 0 {
@@ -58,4 +64,19 @@ func (t *dryRun) endRebootTask(a RebootTask) {
 		t.m.node(a.On).BootID += " rebooted"
 	}
 	t.step(done)
+}
+
+// withSuspended extends `predictFailure` by the VMs that are suspended now. Such a VM can migrate only once.
+func (m *Manager) withSuspended(predictFailure func(Action) string) func(Action) string {
+	return func(a Action) string {
+		if g, ok := a.(Migrate); ok {
+			if s := m.Services[g.Service]; s != nil && s.suspended() && s.Owner != g.On {
+				return "the VM is suspended, and can migrate only once; run 'virsh resume " + s.conf.Name + "' first"
+			}
+		}
+		if predictFailure == nil {
+			return ""
+		}
+		return predictFailure(a)
+	}
 }

@@ -32,6 +32,7 @@ var (
 	whyRebootStops      = reason.Define("reboot-stops", "it cannot leave {0}, which is being rebooted")
 	whyRebootNotNeeded  = reason.Define("reboot-not-needed", "the node needs no reboot")
 	whyRebootAbandoned  = reason.Define("reboot-abandoned", "cancelled before the reboot")
+	whyStaysAway        = reason.Define("reboot-stays-away", "{0} cannot return, and stays on {1}: {2}")
 )
 
 const (
@@ -162,7 +163,7 @@ func (m *Manager) stepTimedOut() {
 // advanceRolling continues the current turn, and reports whether that may have made other work due.
 func (m *Manager) advanceRolling() bool {
 	t := m.Rolling.active()
-	if t == nil || !m.Quorate {
+	if t == nil || !m.Quorate || m.planHeld {
 		return false
 	}
 	if m.RollingStep.Revision == (Revision{}) {
@@ -239,7 +240,7 @@ func (m *Manager) advanceTurn(t *turn) (waiting reason.Reason) {
 		}
 	case cluster.RebootReturning:
 		if n.Drained && !t.Undrain { // an administrator wants the node drained
-			m.finishTurn(t)
+			m.finishTurn(t, reason.Reason{})
 		} else if n.Drain == nil || n.Drained {
 			m.pursue(Request{By: t.By, Verb: cluster.Undrain, Target: t.Node})
 		}
@@ -301,6 +302,10 @@ func (m *Manager) advanceCheck(t *turn) (waiting reason.Reason) {
 			t.Services = append(t.Services, s.name)
 		}
 	}
+	m.noteAiling(t)
+	for _, risk := range m.rebootRisks(t.Node) {
+		m.note(0, "notice", "rolling reboot: %s", risk)
+	}
 	t.Undrain = t.Undrain || !n.Drained
 	m.enterStep(t, cluster.RebootDraining)
 	return reason.Reason{}
@@ -325,7 +330,7 @@ func (m *Manager) CheckReboot(a RebootTask, facts cluster.RebootFacts, predictFa
 func (m *Manager) drainEnded(id cluster.NodeID) {
 	t, drained := m.Rolling.active(), m.node(id).Drained
 	switch {
-	case t == nil || t.Node != id || !m.nodeFailure(t).IsZero():
+	case t == nil || m.planHeld || t.Node != id || !m.nodeFailure(t).IsZero():
 	case t.Step == cluster.RebootDraining && drained:
 		list := m.obstacles(id).despite(t.Options).lasting()
 		if m.forecasting {
@@ -336,35 +341,43 @@ func (m *Manager) drainEnded(id cluster.NodeID) {
 			m.enterStep(t, cluster.RebootUpgrading)
 		}
 	case t.Step == cluster.RebootReturning && !drained:
-		if list := m.notReturned(t); len(list) > 0 {
-			m.failTurn(t, list.joined())
+		if failed, stayed := m.notReturned(t); len(failed) > 0 {
+			m.failTurn(t, failed.joined())
 		} else {
-			m.finishTurn(t)
+			m.finishTurn(t, stayed.joined())
 		}
 	}
 }
 
-// notReturned lists the services whose move back has failed, and those that the turn has stopped and that no node
-// could start. A VM that could not migrate away need not migrate back.
-func (m *Manager) notReturned(t *turn) (list obstacles) {
+// notReturned lists the services that a turn has not brought back. Those in `failed` do not run. Those in `stayed`
+// run on another node, because their move back has failed. A VM that could not migrate away need not migrate back.
+func (m *Manager) notReturned(t *turn) (failed, stayed obstacles) {
 	for _, s := range m.order {
 		why, noted := m.node(t.Node).Drain.Failed[s.name]
 		switch stopped := slices.Contains(t.Stopped, s.name); {
 		case stopped && s.Owner == 0 && s.Job == nil && s.SlotWait == nil && m.shouldRun(s):
-			list = append(list, obstacle{why: reason.New(whyDetail, s.name, m.downCause(s))})
-		case !stopped && noted && s.Owner != t.Node && s.Home != t.Node && why.Code != whyHomeIneligible:
-			list = append(list, obstacle{why: reason.New(whyDetail, s.name, why)})
+			failed = append(failed, obstacle{why: reason.New(whyDetail, s.name, m.downCause(s))})
+		case stopped || !noted || s.Owner == t.Node || s.Home == t.Node || why.Code == whyHomeIneligible:
+		case s.State == cluster.Started && m.protocol >= featurePlanYields:
+			stayed = append(stayed, obstacle{why: reason.New(whyStaysAway, s.name, m.nodeName(s.Owner), why)})
+		default:
+			failed = append(failed, obstacle{why: reason.New(whyDetail, s.name, why)})
 		}
 	}
-	return list
+	return failed, stayed
 }
 
-func (m *Manager) finishTurn(t *turn) {
+// finishTurn ends a turn whose node is back. `warning` may be zero.
+func (m *Manager) finishTurn(t *turn, warning reason.Reason) {
+	if !warning.IsZero() {
+		m.note(0, "warning", "rolling reboot: %s", warning)
+	}
 	if t.Abandoned {
 		m.endTurn(t, cluster.RebootDropped, reason.New(whyRebootAbandoned))
-		return
+	} else {
+		m.endTurn(t, cluster.RebootDone, warning)
 	}
-	m.endTurn(t, cluster.RebootDone, reason.Reason{})
+	t.Warning = warning
 }
 
 // advancePreparation stops the VMs that the options give up, and waits until the node may go.

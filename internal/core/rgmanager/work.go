@@ -61,7 +61,7 @@ func (m *Manager) finishStep() {
 			continue
 		}
 		m.answerDrains()
-		if m.advanceRolling() {
+		if m.yieldNode() || m.advanceRolling() {
 			m.later(func() {}) // counts towards the limit
 			continue
 		}

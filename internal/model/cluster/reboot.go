@@ -98,6 +98,8 @@ type RebootPlan struct {
 	Nodes []RebootNode `json:"nodes"` // in the order of their reboots
 	// Waiting says what the current step waits for, if that is more than its own work.
 	Waiting string `json:"waiting,omitempty"`
+	// Risks says what remains unsafe in the current node's reboot, from the end of its check until it is back.
+	Risks []string `json:"risks,omitempty"`
 	// Incident is set while the plan is stopped. Its cause ends with what the administrator should do.
 	Incident *Incident `json:"incident,omitempty"`
 }
@@ -108,6 +110,8 @@ type RebootNode struct {
 	Name string     `json:"name"`
 	Step RebootStep `json:"step"`
 	By   string     `json:"by"` // as in Entry
+	// Warning names the services that stay on other nodes, because they could not return.
+	Warning string `json:"warning,omitempty"`
 }
 
 // RebootSubject names a rolling reboot where an incident otherwise names a service.

@@ -228,6 +228,7 @@ func (s *Sim) checkPeriodically() {
 	s.outlived()
 	s.rested()
 	s.checkRecovery()
+	s.checkYield()
 	s.checkRecordsAvailable()
 	s.timed()
 	for _, h := range s.hosts {

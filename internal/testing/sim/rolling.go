@@ -87,6 +87,7 @@ type patching struct {
 type rolling struct {
 	requested bool
 	homes     map[string]*host // set by the command `undisturbed`, after which no VM may stop
+	yielding
 }
 
 // patch plays the commands of this file that concern a host.
@@ -204,7 +205,10 @@ func (s *Sim) checkRebootSafe(p *process, a rgmanager.RebootTask) {
 // followPlan notes what an ordered event means for the checks of a rolling reboot.
 func (s *Sim) followPlan(p *process, ev rgmanager.Event) {
 	m := p.core.Manager()
-	if !s.rolling.requested || m == nil {
+	if m == nil {
+		return
+	}
+	if s.followDrains(m, ev); !s.rolling.requested {
 		return
 	}
 	r, _ := ev.(rgmanager.RebootRequest)

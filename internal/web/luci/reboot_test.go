@@ -55,6 +55,12 @@ func TestPlannedRebootIsNoFault(t *testing.T) {
 	if _, text := b.get("/"); strings.Contains(text, "banner bad") || !strings.Contains(text, "node 1 of 1: b: rebooting") {
 		t.Errorf("during the reboot:\n%s", text)
 	}
+	st.Reboot = &cluster.RebootPlan{State: cluster.PlanRunning, Risks: []string{"no <failover>"},
+		Nodes: []cluster.RebootNode{st.Reboot.Nodes[0], {ID: 1, Name: "a", Step: cluster.RebootDone, Warning: "vm:web stays"}}}
+	l.setStatus(t, st)
+	if _, text := b.get("/"); !strings.Contains(text, "Risk: no &lt;failover&gt;") || !strings.Contains(text, "done; vm:web stays") {
+		t.Errorf("the page lacks the risk or the warning:\n%s", text)
+	}
 	st.Reboot = &cluster.RebootPlan{State: cluster.PlanStopped, Nodes: st.Reboot.Nodes, Incident: &cluster.Incident{Kind: cluster.IncidentStopped, Cause: "b has not returned"}}
 	l.setStatus(t, st)
 	_, text := b.get("/")
