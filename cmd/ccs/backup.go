@@ -146,6 +146,14 @@ func (c *command) restore(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
+	w, text, err := c.restoredWitness(ctx, b.Config, config, hosts)
+	if err == nil {
+		err = w.create(ctx) // a blank witness, because the old one records state that the nodes no longer have
+	}
+	if err != nil {
+		return err
+	}
+	c.announce(w)
 	for _, h := range hosts {
 		dir, err := h.script(ctx, "s="+ssh.Quote(h.stateDir)+"; f="+ssh.Quote(h.conf)+"; "+setAsideScript, "")
 		if err != nil {
@@ -166,8 +174,13 @@ func (c *command) restore(ctx context.Context, file string) error {
 			}
 		}
 	}
-	if err := c.install(ctx, nodes, string(b.Config), true); err != nil {
+	if err := c.install(ctx, nodes, string(text), true); err != nil {
 		return err
+	}
+	if w.Path != "" {
+		if err := c.armWatchdogs(ctx, c.beginPreflight(ctx, nodes), nodes); err != nil {
+			return err
+		}
 	}
 	c.println("Restored version %d of cluster %s and %s on %s, as of %s.\n"+
 		"If a VM's disks have changed since then, as by a snapshot, see ccs(8) before you start it.\nStart the cluster with ccs --startall.",

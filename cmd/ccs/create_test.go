@@ -35,9 +35,10 @@ func TestSetup(t *testing.T) {
 	r := newRack(t, nil)
 	r.faults = []string{"cipher b3"}
 	const line = "--setup a n1=b1 n2=b2 n3=b3" + login
-	r.want(0, line+" --dry-run", `password="`+conf.Redacted, `cipher="17"`, "fence_watchdog", "n3 has no watchdog device", "Nothing was changed")
+	r.want(0, line+" --dry-run", `password="`+conf.Redacted, `cipher="17"`, "fence_watchdog", "Nothing was changed")
 	r.wantSteps()
-	r.want(0, line, "Cluster a is running")
+	r.faults = append(r.faults, "softdog n3")
+	r.want(0, line, "n3 has no watchdog device", "Cluster a is running")
 	text := recommended(3)
 	at := strings.LastIndex(text, `cipher="3"`)
 	r.wantCluster(text[:at]+strings.Replace(text[at:], "3", "17", 1), "n1", "n2", "n3")
@@ -153,8 +154,6 @@ func TestJoinNodeReportsAllProblemsAtOnce(t *testing.T) {
 	r.running["n2"] = false
 	os.WriteFile("n2/authkey", []byte("outdated"), 0o600)
 	r.want(1, "--joinnode n2=b2"+login, "n2: its corosync key n2/authkey differs")
-	r.history = []string{recommended(1)}
-	r.want(1, joinThird, "a single node")
 	r.wantSteps()
 }
 

@@ -21,8 +21,12 @@ The text above is the RHCS usage message. Fangnetz does not use ricci. It adds:
       --change <object> <name>=<value>...
                                Change attributes of a VM, node, fence device or
                                rm, and keep the others
+      --setwitness [<path>|none]
+                               Give a running pair a witness, or move it
       --bmc-user <user>, --password-file <file>, --dry-run
-                               Options of these three actions
+                               Options of these four actions
+      --witness <path>|none    The shared directory, new file or block device for
+                               the witness of a new pair; default: a shared mount
       --releasevm <name>       Take a VM out of the cluster and leave it running
       --retirenode <node>      Drain, stop, remove and erase a node
       --savecluster <file>     Back up cluster.conf, the intent and the VM records

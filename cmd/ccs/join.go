@@ -26,17 +26,25 @@ func (c *command) joinNode(ctx context.Context, operand string) error {
 
 func (c *command) join(ctx context.Context, n *setup.Node) error {
 	l, err := c.openLive(ctx)
+	if errors.Is(err, errDown) {
+		if text, config := c.stoppedSingleNode(ctx); config != nil {
+			return c.joinSecond(ctx, text, config, nil, n)
+		}
+	}
 	if err != nil {
 		return err
 	}
 	if len(l.config.Nodes) == 1 {
-		return errors.New("a single node runs without corosync, so it must be stopped to get a second one; see ccs(8)")
+		return c.joinSecond(ctx, l.text, l.config, l.state.Services, n)
 	}
 	if m, err := l.state.FindNode(n.Name); err == nil {
 		if n.Name = m.Name; m.Online {
 			c.println("No change: %s is already a member.", m.Name)
 			return nil
 		}
+	}
+	if c.q.has("witness") {
+		return errors.New("--witness applies only when a single node gets its second one")
 	}
 	p, err := c.checkNewNode(ctx, l, n)
 	if err != nil {
@@ -47,9 +55,19 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	_, release := holdSignals(ctx)
 	defer release()
 	ctx = context.WithoutCancel(ctx)
-	wasPair := l.config.TwoNode
+	old := l.config
+	if !c.q.has("dry-run") && (!old.TwoNode || old.NodeByName(n.Name) == nil) {
+		names := []string{n.Name}
+		if old.TwoNode { // its nodes get the watchdog method too
+			names = p.reached()
+		}
+		if err := c.armWatchdogs(ctx, p, names); err != nil {
+			return err
+		}
+	}
 	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) }, nil)
-	c.printIf(err == nil && changed && wasPair, "Three nodes need neither two_node nor a fence delay, so the update removes them.")
+	c.printIf(err == nil && changed && old.TwoNode, "Three nodes need neither two_node nor a fence delay, so the update removes them.")
+	c.printIf(err == nil && changed && old.HasWitness(), "Three nodes need no witness, so the update removes it.")
 	c.printIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
 	if err != nil || c.q.has("dry-run") {
 		return err
@@ -64,6 +82,9 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 			// With two_node, a node that cannot join has quorum by itself.
 			err = errors.Join(err, c.stopNodes(ctx, p, []string{n.Name}))
 		}
+	}
+	if changed {
+		c.removeWitness(ctx, old, l.shellHost)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\n%s is in cluster.conf, and its vote is missing; repeat this command, or run ccs --retirenode %[2]s", err, n.Name)
@@ -80,7 +101,7 @@ func withNode(l *live, n *setup.Node) ([]byte, error) {
 	if l.config.NodeByName(n.Name) != nil {
 		return nil, nil
 	}
-	return setup.WithNode(l.text, l.config, *n)
+	return setup.WithNode(l.text, l.config, *n, "")
 }
 
 // checkNewNode runs all checks for a host that is about to join.

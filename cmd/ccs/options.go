@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -107,11 +108,12 @@ var actions = []action{
 	{"setup", true, (*command).setup},
 	{"joinnode", true, (*command).joinNode},
 	{"change", true, (*command).changeObject},
+	{"setwitness", false, (*command).setWitness},
 }
 
 // newerActions and newerModifiers came after release 0.4. They make no earlier abbreviation ambiguous.
 var (
-	newerActions   = []string{"setup", "joinnode", "change"}
+	newerActions   = []string{"setup", "joinnode", "change", "setwitness"}
 	newerModifiers = []string{"bmc-user", "password-file", "dry-run"}
 )
 
@@ -121,10 +123,17 @@ func (q request) checkNewer() error {
 	alone := len(asked) == 1 && slices.Contains(newerActions, asked[0].name)
 	for _, name := range slices.Concat(newerActions, newerModifiers) {
 		if q.has(name) && !alone {
-			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode or --change", name)
+			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode, --change or --setwitness", name)
 		}
 	}
-	return nil
+	place, given := q.asked["witness"]
+	if !given {
+		return nil
+	}
+	if len(asked) != 1 || !slices.Contains([]string{"setup", "joinnode", "retirenode", "restorecluster"}, asked[0].name) {
+		return errors.New("--witness needs --setup, --joinnode, --retirenode or --restorecluster; for a running pair, use --setwitness")
+	}
+	return checkPlace(place)
 }
 
 // operands gives the minimum and maximum number of operands for the actions that check it. Any other
@@ -152,6 +161,7 @@ var modifiers = []getopt.Long{
 	{Name: "activate"}, {Name: "backup"}, {Name: "debug"}, {Name: "nodeid", Arg: true}, {Name: "votes", Arg: true},
 	{Name: "noenable"}, {Name: "nodisable"}, {Name: "nounfence"},
 	{Name: "bmc-user", Arg: true, Newer: true}, {Name: "password-file", Arg: true, Newer: true}, {Name: "dry-run", Newer: true},
+	{Name: "witness", Arg: true, Newer: true},
 }
 
 // letters maps each short option to its long name.

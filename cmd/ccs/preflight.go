@@ -121,10 +121,6 @@ func (p *preflight) examine(ctx context.Context) map[string]netip.Addr {
 				p.add(names[i], "%s resolves to %s here, but to %s on that node; correct /etc/hosts", name, seen, own[name])
 			}
 		}
-		if !a.Watchdog && len(p.names) > 2 {
-			p.warnings = append(p.warnings, names[i]+" has no watchdog device, so fence_watchdog cannot fence it; run modprobe softdog there, "+
-				"list softdog in /etc/modules-load.d/softdog.conf, and restart cmand")
-		}
 	}
 	return own
 }
@@ -186,7 +182,7 @@ func ask(ctx context.Context, h *shellHost, q setup.Question) (a setup.Answer) {
 		err = json.Unmarshal([]byte(out), &a)
 	}
 	if err != nil {
-		return setup.Answer{Watchdog: true, Problems: []string{fmt.Sprintf("cannot run its checks: %v; install this release of Fangnetz there", err)}}
+		return setup.Answer{Problems: []string{fmt.Sprintf("cannot run its checks: %v; install this release of Fangnetz there", err)}}
 	}
 	return a
 }

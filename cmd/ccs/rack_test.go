@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -32,10 +34,11 @@ type rack struct {
 	terminal bool
 	// before is called before each step that changes a host, and may fail it.
 	before func(step string) error
-	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port and join.
+	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port, join, softdog and release.
 	faults     []string
 	objections []string
 	services   []cluster.Service
+	share      string // a directory that all hosts mount; empty if there is none
 
 	mu      sync.Mutex
 	running map[string]bool
@@ -59,12 +62,14 @@ func newPair(t *testing.T) *rack {
 	return r
 }
 
-func recommended(n int) string {
+func recommended(n int) string { return withWitness(n, "") }
+
+func withWitness(n int, path string) string {
 	var nodes []setup.Node
 	for i := 1; i <= n; i++ {
 		nodes = append(nodes, setup.Node{Name: fmt.Sprint("n", i), Address: fmt.Sprint("b", i), User: "fence", Password: bmcPassword, Cipher: "3"})
 	}
-	return string(setup.Recommended("a", nodes))
+	return string(setup.Recommended("a", nodes, path))
 }
 
 // ccs runs a command line on n1, with the password on standard input. It fails the test if the password is printed.
@@ -145,9 +150,14 @@ func (r *rack) host(name string, lastRead *string) (host, error) {
 			return fmt.Sprint(time.Now().UnixMilli()), nil
 		case has("systemctl start"):
 			return "", r.step("start "+name, func() {
-				if r.running[name] = true; r.history == nil {
+				if !slices.Contains(slices.Collect(maps.Values(r.running)), true) {
 					r.history = []string{content(h.conf)}
 				}
+				r.running[name] = true
+			})
+		case has("systemctl restart"):
+			return "", r.step("restart "+name, func() {
+				r.faults = slices.DeleteFunc(r.faults, func(f string) bool { return f == "softdog "+name })
 			})
 		case has("systemctl stop"):
 			return "", r.step("stop "+name, func() { r.running[name] = false })
@@ -168,7 +178,20 @@ func (r *rack) examine(name, question string) (string, error) {
 	if err := json.Unmarshal([]byte(question), &q); err != nil {
 		return "", err
 	}
-	a := setup.Answer{Watchdog: name != "n3", Addresses: map[string]netip.Addr{}}
+	a := setup.Answer{Addresses: map[string]netip.Addr{}}
+	switch {
+	case q.Watchdog:
+		r.mu.Lock()
+		a = setup.Answer{Loaded: r.has("softdog", name), Armed: !r.has("softdog", name)}
+		r.mu.Unlock()
+	case q.Witness == nil:
+	case q.Witness.Op != witness.Survey:
+		a = setup.Examine(r.t.Context(), q)
+	case r.share != "":
+		a.Witness = &witness.Reply{Mounts: []witness.Candidate{{Point: r.share}}}
+	default:
+		a.Witness = &witness.Reply{}
+	}
 	for i, node := range q.Nodes {
 		if a.Addresses[node] = netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}); r.has("name", name) && node != name {
 			a.Addresses[node] = netip.AddrFrom4([4]byte{192, 0, 2, 99})
@@ -210,7 +233,17 @@ func (r *rack) Status(context.Context) (cluster.Status, error) {
 		online := r.running[name] && !r.has("join", name)
 		st.Members = append(st.Members, cluster.Member{ID: cluster.NodeID(i + 1), Name: name, Configured: true, Online: online, Manager: online})
 	}
+	if c, err := backup.Load([]byte(r.active())); err == nil && c.HasWitness() {
+		st.Device = &cluster.QuorumDevice{Name: c.QuorumDisk.Name(), Voting: true}
+	}
 	return st, nil
+}
+
+func (r *rack) Act(_ context.Context, a wire.Action) (wire.Answer, error) {
+	if a.DryRun {
+		return wire.Answer{}, nil
+	}
+	return wire.Answer{}, r.step(string(a.Verb), func() {})
 }
 
 func (r *rack) Membership(context.Context) (cluster.VoteTable, error) {
@@ -228,6 +261,9 @@ func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
 		return wire.CheckAnswer{Findings: []wire.Finding{{Severity: "error", Message: err.Error()}}}, nil
 	}
 	var answer wire.CheckAnswer
+	if r.has("release", "0.5") { // it does not know the attribute
+		text = []byte(strings.Replace(string(text), `witness="1"`, `witness_="1"`, 1))
+	}
 	doc, err := conf.Parse("cluster.conf", text)
 	for _, message := range warningsOf(doc) {
 		answer.Findings = append(answer.Findings, wire.Finding{Severity: "warning", Message: message})
@@ -240,8 +276,10 @@ func (r *rack) Objections(context.Context, []byte) ([]string, error) { return r.
 func (r *rack) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnswer, error) {
 	err := r.step("update", func() {
 		r.history = append(r.history, string(text))
-		for name := range r.running {
-			os.WriteFile(name+"/cluster.conf", text, 0o600)
+		for name, running := range r.running {
+			if running {
+				os.WriteFile(name+"/cluster.conf", text, 0o600)
+			}
 		}
 	})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -35,6 +36,7 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	if err == nil && l.config.NodeByName(name) != nil {
 		if err = c.removeNode(interruptible, l, *l.config.NodeByName(name)); err == nil {
 			c.eraseOrWarn(ctx, l, name)
+			c.witnessOrWarn(ctx, l.config)
 		}
 	} else if err == nil {
 		if err = c.eraseNode(ctx, l, name); known && errors.Is(err, fs.ErrNotExist) {
@@ -53,11 +55,26 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 
 // eraseOrWarn erases a node that has just been removed. A failure is only a warning, because the node may be down.
 func (c *command) eraseOrWarn(ctx context.Context, l *live, name string) {
-	if err := c.eraseNode(ctx, l, name); err != nil {
+	now, err := c.openLive(ctx) // the node may have received updates since the command began
+	if err == nil {
+		err = c.eraseNode(ctx, now, name)
+	}
+	if err != nil {
 		c.warn("%s still has the cluster's key and secrets: %v; repeat this command when the node is up, or erase its disk", name, err)
-		if l.config.TwoNode {
-			c.warn("keep %s off the network until then: with two_node it could form a cluster alone and fence this one", name)
+		if l.config.TwoNode || l.config.HasWitness() {
+			c.warn("keep %s off the network until then: it could form a cluster alone and fence this one", name)
 		}
+	}
+}
+
+// witnessOrWarn gives the pair that remains of three nodes a witness. That takes a second update, because a quorum
+// device can be added only while all nodes are members.
+func (c *command) witnessOrWarn(ctx context.Context, old *conf.Config) {
+	if len(old.Nodes) != 3 || old.Device().Kind != "" {
+		return
+	}
+	if err := c.changeWitness(ctx, c.q.asked["witness"]); err != nil {
+		c.warn("the remaining pair needs a witness to survive a pulled power cord: %v", err)
 	}
 }
 
@@ -91,6 +108,9 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 	if l.state.Manager.Maintenance != "" {
 		return errors.New("the cluster is in maintenance mode; run clusvcadm --maintenance off first")
 	}
+	if err := c.checkWitnessOption(len(l.config.Nodes) - 1); err != nil {
+		return err
+	}
 	next, err := backup.WithoutNode(l.text, node.Name)
 	if err != nil {
 		return err
@@ -119,29 +139,53 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 	if l.state.AwaitsFencing(node.ID) {
 		return fmt.Errorf("it has not been fenced and may still run services; if you have verified that it is powered off, run fence_ack_manual %s", node.Name)
 	}
-	// The configuration may have changed during a long drain.
-	active, err := l.client.Config(context.WithoutCancel(ctx), 0)
-	if err != nil {
-		return l.unanswered(err)
-	}
-	if next, err = backup.WithoutNode(active.Text, node.Name); err != nil {
+	if err := c.dropNode(context.WithoutCancel(ctx), l, m, &done); err != nil {
 		return err
 	}
-	if _, err := l.push(context.WithoutCancel(ctx), string(next)); err != nil {
-		if !errors.As(err, new(*refused)) { // the update may have been made
-			done = retirement{}
-		}
-		return err
-	}
-	c.println("Removed %s from cluster.conf.", node.Name)
 	for _, text := range warnings {
 		c.warn("%s", text)
 	}
 	return nil
 }
 
+// dropNode activates the configuration without a node that is down. `m` is the node as the command first saw it.
+func (c *command) dropNode(ctx context.Context, l *live, m cluster.Member, done *retirement) error {
+	// The configuration may have changed during a long drain.
+	active, err := l.client.Config(ctx, 0)
+	if err != nil {
+		return l.unanswered(err)
+	}
+	next, err := backup.WithoutNode(active.Text, m.Name)
+	if err != nil {
+		return err
+	}
+	overridden := !m.Online && l.config.HasWitness()
+	if overridden { // the survivor's quorum must not rest on the witness that the update removes
+		if err := l.client.SetExpected(ctx, 1); err != nil {
+			return fmt.Errorf("cannot lower the expected votes: %w", err)
+		}
+	}
+	if _, err := l.push(ctx, string(next)); err != nil {
+		if overridden {
+			c.warn("the expected votes stay at 1 until %s rejoins; keep it off until you have repeated this command", m.Name)
+		}
+		if !errors.As(err, new(*refused)) { // the update may have been made
+			*done = retirement{}
+		}
+		return err
+	}
+	c.println("Removed %s from cluster.conf.", m.Name)
+	if overridden {
+		c.removeWitness(ctx, l.config, l.shellHost)
+	}
+	return nil
+}
+
 // retirement records what the removal of a node has changed before the update.
-type retirement struct{ drained, stopped bool }
+type retirement struct {
+	drained, stopped bool
+	witness          string // the path of the witness that was removed
+}
 
 // putBack returns a node to service whose removal has failed or was interrupted.
 func (c *command) putBack(ctx context.Context, l *live, m cluster.Member, done retirement) (err error) {
@@ -150,6 +194,11 @@ func (c *command) putBack(ctx context.Context, l *live, m cluster.Member, done r
 			return fmt.Errorf("%s stays stopped and drained: %w", m.Name, err)
 		}
 		c.println("Started %s again.", m.Name)
+	}
+	if done.witness != "" {
+		if err := c.changeWitness(ctx, done.witness); err != nil {
+			c.warn("the pair has lost its witness: %v; run ccs --setwitness %s", err, done.witness)
+		}
 	}
 	if done.drained {
 		if err = l.act(ctx, wire.Action{Verb: cluster.Undrain, Target: m.ID}); err != nil {
@@ -206,7 +255,14 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 		}
 	}
 	// From here on, finishing is faster than starting the node again.
-	ctx, done.stopped = context.WithoutCancel(ctx), true
+	ctx = context.WithoutCancel(ctx)
+	if l.config.HasWitness() { // a quorum device can be removed only while all nodes are members
+		if err := c.dropWitness(ctx, l); err != nil {
+			return fmt.Errorf("cannot remove the witness: %w", err)
+		}
+		done.witness = witnessOf(l.config)
+	}
+	done.stopped = true
 	if err := h.stop(ctx, true); err != nil {
 		return fmt.Errorf("cannot stop cmand: %w", err)
 	}
@@ -219,6 +275,24 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 		}
 	}
 	c.println("Stopped %s.", m.Name)
+	return nil
+}
+
+// dropWitness replaces the witness of a pair with two_node.
+func (c *command) dropWitness(ctx context.Context, l *live) error {
+	now, _, unlock, err := c.openPair(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	next, err := setup.WithWitness(now.text, "")
+	if err != nil || next == nil {
+		return err
+	}
+	if _, err := l.push(ctx, string(next)); err != nil {
+		return err
+	}
+	c.removeWitness(ctx, now.config, l.shellHost)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
@@ -34,15 +36,20 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	p, text, err := c.checkNewCluster(ctx, name, nodes)
+	if err := c.checkWitnessOption(len(nodes)); err != nil {
+		return err
+	}
+	p, w, err := c.checkNewCluster(ctx, name, nodes)
 	if err != nil {
 		return err
 	}
+	text := string(setup.Recommended(name, values(nodes), w.Path))
+	c.announce(w)
 	if c.q.has("dry-run") {
 		for _, n := range nodes {
 			n.Password = conf.Redacted
 		}
-		c.println("%sAll checks have passed. Nothing was changed.", setup.Recommended(name, values(nodes)))
+		c.println("%sAll checks have passed. Nothing was changed.", setup.Recommended(name, values(nodes), w.Path))
 		return nil
 	}
 	ctx, release := holdSignals(ctx)
@@ -58,19 +65,36 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 		return err
 	}
 	if len(running) == 0 {
-		if err := c.install(context.WithoutCancel(ctx), p.names, text, true); err != nil {
+		if err := c.installCluster(context.WithoutCancel(ctx), p, w, text); err != nil {
 			return fmt.Errorf("%w; repeat this command", err)
 		}
-		c.println("Installed %s and a corosync key on %s.", defaultFile, cluster.Plural(len(nodes), "node"))
 	}
 	if err := c.startNodes(ctx, p, p.names, p.hosts[p.names[0]]); err != nil {
 		// The nodes that have started would fence the others. They run no service yet.
 		return errors.Join(err, c.stopNodes(ctx, p, p.names), errors.New("repeat this command when the cause is fixed"))
 	}
+	if err := p.awaitVote(ctx, w.Path); err != nil {
+		return err
+	}
 	if len(running) == len(nodes) {
 		c.println("No change: cluster %s is already running.", name)
 	} else {
 		c.println("Cluster %s is running. Protect a VM with ccs --addvm NAME --activate.", name)
+	}
+	return nil
+}
+
+// installCluster prepares the nodes of a new cluster for their first start.
+func (c *command) installCluster(ctx context.Context, p *preflight, w witnessPlan, text string) error {
+	if err := w.create(ctx); err != nil {
+		return err
+	}
+	if err := c.install(ctx, p.names, text, true); err != nil {
+		return errors.Join(err, w.discard(ctx))
+	}
+	c.println("Installed %s and a corosync key on %s.", defaultFile, cluster.Plural(len(p.names), "node"))
+	if len(p.names) > 2 || w.Path != "" {
+		return c.armWatchdogs(ctx, p, p.names)
 	}
 	return nil
 }
@@ -82,8 +106,8 @@ func values(nodes []*setup.Node) (list []setup.Node) {
 	return list
 }
 
-// checkNewCluster runs all checks, and returns the cluster's cluster.conf.
-func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*setup.Node) (*preflight, string, error) {
+// checkNewCluster runs all checks, and chooses the witness of a pair.
+func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*setup.Node) (*preflight, witnessPlan, error) {
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.Name)
@@ -91,7 +115,8 @@ func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*set
 	p := c.beginPreflight(ctx, names)
 	p.problems = append(setup.CheckNames(name, values(nodes)), p.problems...)
 	p.checkBMCs(ctx, nodes)
-	text := string(setup.Recommended(name, values(nodes)))
+	w := p.planFirstWitness(ctx, name, c.q.asked["witness"])
+	text := string(setup.Recommended(name, values(nodes), w.Path))
 	config, err := backup.Load([]byte(text))
 	if err != nil && len(p.problems) == 0 {
 		p.problems = append(p.problems, err.Error())
@@ -101,7 +126,28 @@ func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*set
 		listeners = nil // corosync has the port
 		config = &conf.Config{}
 	}
-	return p, text, c.finishPreflight(ctx, p, config.Port, listeners)
+	return p, w, c.finishPreflight(ctx, p, config.Port, listeners)
+}
+
+// planFirstWitness is planWitness for a set-up that may be a repetition. It then keeps the earlier choice.
+func (p *preflight) planFirstWitness(ctx context.Context, name, place string) witnessPlan {
+	for _, node := range p.reached() {
+		text, _ := p.hosts[node].read(ctx) // checkUnused reports an error
+		earlier, err := backup.Load([]byte(text))
+		if err != nil || len(p.names) != 2 {
+			continue
+		}
+		path := witnessOf(earlier)
+		if place != "" && !(witness.Owner{Cluster: name}).Names(place, path) {
+			break
+		}
+		if mayRun(ctx, p.hosts[node]) {
+			return witnessPlan{Choice: witness.Choice{Path: path}, kept: true}
+		}
+		place = cmp.Or(path, noWitness)
+		break
+	}
+	return p.planWitness(ctx, name, place, nil)
 }
 
 // checkUnused refuses a host that has anything but the cluster.conf `text`. It returns the hosts that run cmand.
@@ -146,11 +192,18 @@ func (c *command) startNodes(ctx context.Context, p *preflight, names []string, 
 	})...); err != nil {
 		return err
 	}
+	return awaitMembers(ctx, names, observer)
+}
+
+// awaitMembers waits until `observer` sees nodes as members of a quorum.
+func awaitMembers(ctx context.Context, names []string, observer *shellHost) error {
+	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), joinTime)
+	defer cancel()
 	for missing := names; ; wait.Sleep(ctx, 200*time.Millisecond) {
 		if st, err := observer.client.Status(limit); err == nil {
 			missing = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 				m, err := st.FindNode(name)
-				return err == nil && m.Manager && st.Quorate
+				return err == nil && m.Manager && !m.Restarting && st.Quorate
 			})
 		}
 		switch {

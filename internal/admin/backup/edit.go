@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -47,8 +48,8 @@ func WithoutNode(text []byte, name string) ([]byte, error) {
 		}
 		before := usedDevices(nodes)
 		removeNamed(nodes, "clusternode", name)
-		if twoNode := adjustQuorum(root, c, name); twoNode {
-			replaceWatchdogs(nodes, c)
+		if twoNode := adjustQuorum(root, c, name); twoNode || len(c.Nodes) == 2 {
+			RemoveWatchdogs(root)
 		}
 		after := usedDevices(nodes)
 		for _, devices := range root.All("fencedevices") {
@@ -110,9 +111,15 @@ func adjustQuorum(root conf.Element, c *conf.Config, removed string) (twoNode bo
 		}
 		cman.Set("two_node", "1")
 		cman.Set("expected_votes", "1")
+		if c.StaleState == "" { // a majority has kept outdated nodes from starting VMs so far
+			cman.Set("stale_state", "wait")
+		}
 	case found:
 		cman.Unset("two_node")
 		cman.Unset("expected_votes")
+	}
+	if disk, found := root.First("quorumd"); found && c.HasWitness() {
+		disk.Remove()
 	}
 	// Keep the quorum disk's votes below the total of the remaining nodes. Otherwise the nodes would lose
 	// quorum whenever the disk fails.
@@ -128,32 +135,34 @@ func adjustQuorum(root conf.Element, c *conf.Config, removed string) (twoNode bo
 	return twoNode
 }
 
-// replaceWatchdogs removes the watchdog methods, which cannot work with two_node, from the nodes that have another
-// method. The first node then gets the fence delay of the recommended configuration, unless a device has one.
-func replaceWatchdogs(nodes conf.Element, c *conf.Config) {
-	isWatchdog := func(name string) bool {
-		return slices.ContainsFunc(c.FenceDevices, func(d conf.FenceDevice) bool { return d.Name == name && d.Agent == "fence_watchdog" })
-	}
-	removed, delayed := false, false
-	var devices []conf.Element
-	for _, node := range nodes.All("clusternode") {
-		for _, fence := range node.All("fence") {
-			for _, method := range fence.All("method") {
-				if slices.ContainsFunc(usedDevices(method), isWatchdog) && len(fence.All("method")) > 1 {
-					method.Remove()
-					removed = true
-				} else {
-					devices = append(devices, method.All("device")...)
-				}
+// RemoveWatchdogs removes the watchdog methods, which cannot work with two_node, from the nodes that have another
+// method. It also removes the watchdog devices that no method uses afterwards.
+func RemoveWatchdogs(root conf.Element) {
+	nodes, _ := root.First("clusternodes")
+	for _, devices := range root.All("fencedevices") {
+		for _, device := range devices.All("fencedevice") {
+			name, _ := device.Attr("name")
+			if agent, _ := device.Attr("agent"); path.Base(agent) != "fence_watchdog" {
+				continue
+			}
+			for _, node := range nodes.All("clusternode") {
+				removeMethodsWith(node, name)
+			}
+			if !slices.Contains(usedDevices(nodes), name) {
+				device.Remove()
 			}
 		}
 	}
-	for _, d := range devices {
-		_, has := d.Attr("delay")
-		delayed = delayed || has
-	}
-	if removed && !delayed && len(devices) > 0 {
-		devices[0].Set("delay", "5")
+}
+
+// removeMethodsWith removes a node's methods that use a device, except for its last method.
+func removeMethodsWith(node conf.Element, device string) {
+	for _, fence := range node.All("fence") {
+		for _, method := range fence.All("method") {
+			if slices.Contains(usedDevices(method), device) && len(fence.All("method")) > 1 {
+				method.Remove()
+			}
+		}
 	}
 }
 

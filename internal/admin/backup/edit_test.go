@@ -25,7 +25,7 @@ func TestWithoutNode(t *testing.T) {
 		text       []byte
 		has, lacks string
 	}{
-		"three to two":  {clusterOf(3, domain(`<failoverdomainnode name="n1"/>`)), `<cman two_node="1" expected_votes="1"/>`, "failoverdomainnode name=\"n2"},
+		"three to two":  {clusterOf(3, domain(`<failoverdomainnode name="n1"/>`)), `<cman two_node="1" expected_votes="1" stale_state="wait"/>`, "failoverdomainnode name=\"n2"},
 		"four to three": {clusterOf(4, `<cman expected_votes="4" port="5409"/>`), `<cman port="5409"/>`, "two_node"},
 		"two to one":    {clusterOf(2, `<cman two_node="1" expected_votes="1"/>`), `<cman/>`, "two_node"},
 		"quorum disk":   {clusterOf(3, `<cman expected_votes="5"/><quorumd label="q" votes="2"/>`), `votes="1"`, "two_node"},

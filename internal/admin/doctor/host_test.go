@@ -20,7 +20,7 @@ import (
 // The article's two hosts, as they are when all is well.
 const healthyConf = `<?xml version="1.0"?>
 <cluster name="examplecluster" config_version="7">
-  <cman expected_votes="1" two_node="1"/>
+  <cman expected_votes="1" two_node="1" stale_state="wait"/>
   <totem token="3000"/>
   <clusternodes>
     <clusternode name="host1-cluster" nodeid="1"><fence><method name="1"><device name="bmc1" delay="5"/></method><method name="2"><device name="pdu" plug="1"/></method></fence></clusternode>

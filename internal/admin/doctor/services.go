@@ -59,15 +59,18 @@ func watchdog(_ context.Context, h *host, out *notes) error {
 // powerKey matches logind's setting for the power button (logind.conf(5)).
 var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
 
-// fenceMethods checks that the node has a fence method that works after it has lost power.
+// fenceMethods checks that the node has a fence method that works after it has lost power. With two_node, it
+// recommends a witness, which also keeps an outdated node from starting VMs.
 func fenceMethods(_ context.Context, h *host, out *notes) error {
-	if h.Conf.FencedOnlyByBMC(*h.Node) {
-		second := "a PDU, or fence_watchdog, which needs no device"
-		if h.Conf.TwoNode { // an isolated node keeps quorum, and does not reset itself
-			second = "a PDU"
-		}
-		out.advise("editor "+h.File+" # add a second <method>, such as "+second,
-			"every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual")
+	const waits = "every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual"
+	switch onlyBMC := h.Conf.FencedOnlyByBMC(*h.Node); {
+	case onlyBMC && h.Conf.TwoNode:
+		out.advise("ccs --setwitness # without shared storage, add a PDU as a second <method>", waits)
+	case onlyBMC:
+		out.advise("editor "+h.File+" # add a second <method>, such as a PDU, or fence_watchdog, which needs no device", waits)
+	case h.Conf.TwoNode && h.Conf.StaleState == "":
+		out.advise("ccs --setwitness # without shared storage: ccs --change cman stale_state=wait",
+			"with two_node, a node that starts alone continues without the changes that it has missed, and can start a VM on outdated disks")
 	}
 	return nil
 }

@@ -111,24 +111,21 @@ func CheckNames(name string, nodes []Node) (problems []string) {
 	return problems
 }
 
-// Recommended returns the cluster.conf of a new cluster.
-func Recommended(name string, nodes []Node) []byte {
+// Recommended returns the cluster.conf of a new cluster. `witness` is the path of a pair's witness, or empty.
+func Recommended(name string, nodes []Node, witness string) []byte {
 	editor := conf.New("cluster", attrs("name", name, "config_version", "1")...)
 	root := editor.Root()
 	if len(nodes) == 2 {
-		root.Add("cman", attrs("two_node", "1", "expected_votes", "1")...)
+		setQuorum(root, witness)
 	}
 	root.Add("totem", attrs("token", "3000")...)
 	root.Add("fence_daemon", attrs("post_join_delay", "300")...)
 	root.Add("clusternodes")
 	root.Add("fencedevices")
 	for i, n := range nodes {
-		device := addNode(root, n, i+1)
-		if len(nodes) == 2 && i == 0 { // it decides the race in which both nodes fence each other
-			device.Set("delay", "5")
-		}
+		addNode(root, n, i+1)
 	}
-	if len(nodes) > 2 { // with two_node, an isolated node keeps quorum and does not reset itself
+	if len(nodes) > 2 || witness != "" { // with two_node, an isolated node keeps quorum and does not reset itself
 		addWatchdogs(root, child(root, "clusternodes").Elements())
 	}
 	root.Add("rm", attrs("shutdown_policy", "migrate", "remember_state", "1", "fault_timeout", "60", "fault_fencing", "1", "failback_delay", "600")...)
@@ -148,12 +145,12 @@ func child(parent conf.Element, name string) conf.Element {
 	return parent.Add(name)
 }
 
-// addNode adds a node and its BMC, and returns the node's reference to that device.
-func addNode(root conf.Element, n Node, id int) conf.Element {
+// addNode adds a node and its BMC.
+func addNode(root conf.Element, n Node, id int) {
 	name := freeDeviceName(root, "bmc"+strconv.Itoa(id))
 	child(root, "fencedevices").Add("fencedevice", append(attrs("name", name, "agent", Agent), n.Device()...)...)
 	node := child(root, "clusternodes").Add("clusternode", attrs("name", n.Name, "nodeid", strconv.Itoa(id))...)
-	return node.Add("fence").Add("method", attrs("name", "power")...).Add("device", attrs("name", name)...)
+	node.Add("fence").Add("method", attrs("name", "power")...).Add("device", attrs("name", name)...)
 }
 
 func freeDeviceName(root conf.Element, wanted string) string {
@@ -185,8 +182,9 @@ func addWatchdogs(root conf.Element, nodes []conf.Element) {
 }
 
 // WithNode adds a node to the cluster.conf `text`, whose parsed form is c, and increments config_version. A pair
-// that gets a third node loses two_node and its fence delay, and gets the watchdog as a second method.
-func WithNode(text []byte, c *conf.Config, n Node) ([]byte, error) {
+// that gets a third node loses its witness, two_node and its fence delay, and gets the watchdog as a second method.
+// A single node becomes a pair with `witness`, as in Recommended.
+func WithNode(text []byte, c *conf.Config, n Node, witness string) ([]byte, error) {
 	editor, err := conf.Edit("cluster.conf", text)
 	if err != nil {
 		return nil, err
@@ -212,20 +210,21 @@ func WithNode(text []byte, c *conf.Config, n Node) ([]byte, error) {
 			}
 		}
 	}
-	if cman, found := root.First("cman"); found {
-		cman.Unset("two_node")
-		cman.Unset("expected_votes")
-		if len(cman.Attrs())+len(cman.Elements()) == 0 {
-			cman.Remove()
-		}
-	}
 	addNode(root, n, id)
-	all := nodes.All("clusternode")
-	if !c.TwoNode {
+	all, wasPair := nodes.All("clusternode"), c.TwoNode || c.HasWitness()
+	unsetInCman(root, "two_node", "expected_votes")
+	switch {
+	case len(all) == 2:
+		setQuorum(root, witness)
+		if witness == "" {
+			all = nil
+		}
+	case wasPair:
+		removeAll(root, "quorumd")
+		unsetInCman(root, "stale_state", "quorum_dev_poll")
+		nodes.Walk(func(device conf.Element) { device.Unset("delay") })
+	default:
 		all = all[len(all)-1:]
-	}
-	for _, e := range all {
-		e.Walk(func(device conf.Element) { device.Unset("delay") })
 	}
 	addWatchdogs(root, all)
 	editor.Bump()

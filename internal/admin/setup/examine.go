@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
 	"slices"
 	"time"
 
+	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
@@ -21,14 +21,20 @@ type Question struct {
 	Login []string // the nodes to log in to
 	// Exchange replaces all other checks. Slow lookups would make the hosts miss each other's packets.
 	Exchange *Exchange
+	// Witness and Watchdog also replace the checks. Unlike them, they can change the host.
+	Witness  *witness.Request `json:",omitempty"`
+	Watchdog bool             `json:",omitempty"` // load softdog if the host has no watchdog device
 }
 
 // Answer is what a host has found.
 type Answer struct {
 	Problems    []string
 	Addresses   map[string]netip.Addr // that corosync would use, by node name
-	Watchdog    bool                  // the host has a watchdog device
 	Unreachable []string              `json:"Unheard"` // the nodes in Exchange.Expect whose packets did not arrive
+
+	Witness *witness.Reply `json:",omitempty"`
+	Loaded  bool           `json:",omitempty"` // softdog has been loaded
+	Armed   bool           `json:",omitempty"` // cmand uses the watchdog device
 }
 
 const (
@@ -37,10 +43,15 @@ const (
 	AnswerTime = time.Minute
 )
 
-// Examine answers a Question on this host. It changes nothing.
+// Examine answers a Question on this host.
 func Examine(ctx context.Context, q Question) Answer {
-	if q.Exchange != nil {
+	switch {
+	case q.Exchange != nil:
 		return q.Exchange.run(ctx)
+	case q.Witness != nil:
+		return Answer{Witness: new(witness.Host{}.Do(ctx, *q.Witness))}
+	case q.Watchdog:
+		return loadWatchdog(ctx, "")
 	}
 	a := Answer{Addresses: map[string]netip.Addr{}}
 	for _, program := range []string{"cmand", "corosync", "virsh", Agent, "ipmitool"} {
@@ -48,8 +59,6 @@ func Examine(ctx context.Context, q Question) Answer {
 			a.Problems = append(a.Problems, program+" is not installed")
 		}
 	}
-	_, err := os.Stat("/dev/watchdog")
-	a.Watchdog = err == nil
 	a.resolve(ctx, q.Nodes)
 	logins := wait.Map(q.Login, len(q.Login), func(name string) string { return login(ctx, name) })
 	a.Problems = append(a.Problems, slices.DeleteFunc(logins, func(text string) bool { return text == "" })...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -34,35 +35,95 @@ func parse(t *testing.T, text []byte) (*conf.Document, *conf.Config) {
 
 // A cluster that has grown equals one that was set up with all its nodes.
 func TestJoinGivesTheRecommendedConfiguration(t *testing.T) {
-	text := Recommended("alpha", nodes(2))
-	for n := 3; n <= 5; n++ {
+	for _, witness := range []string{"", "/srv/w"} {
+		testGrowth(t, witness)
+	}
+}
+
+func testGrowth(t *testing.T, witness string) {
+	text := Recommended("alpha", nodes(1), "")
+	for n := 2; n <= 5; n++ {
 		_, c := parse(t, text)
 		var err error
-		if text, err = WithNode(text, c, nodes(n)[n-1]); err != nil {
+		if text, err = WithNode(text, c, nodes(n)[n-1], witness); err != nil {
 			t.Fatal(err)
 		}
 		grown, c := parse(t, text)
-		fresh, _ := parse(t, Recommended("alpha", nodes(n)))
-		if changes := conf.Diff(fresh, grown); len(changes) > 0 || c.Version != n-1 || len(c.Nodes[0].Fence) != 2 {
+		fresh, _ := parse(t, Recommended("alpha", nodes(n), witness))
+		if changes := conf.Diff(fresh, grown); len(changes) > 0 || c.Version != n {
 			t.Errorf("%d nodes: version %d, differences %v:\n%s", n, c.Version, changes, text)
 		}
 	}
 	_, c := parse(t, text)
 	for _, key := range []string{"ip", "ipaddr"} {
 		spelled := strings.ReplaceAll(string(text), " ip=", " "+key+"=")
-		if _, err := WithNode([]byte(spelled), c, Node{Name: "other", Address: "10.0.0.1", Port: "623"}); err == nil {
+		if _, err := WithNode([]byte(spelled), c, Node{Name: "other", Address: "10.0.0.1", Port: "623"}, ""); err == nil {
 			t.Errorf("a second node gets the BMC that node1 has as %s", key)
 		}
 	}
 }
 
 func TestRetiringTheThirdNodeGivesTheRecommendedPair(t *testing.T) {
-	text, err := backup.WithoutNode(Recommended("alpha", nodes(3)), "node3")
+	text, err := backup.WithoutNode(Recommended("alpha", nodes(3), ""), "node3")
 	if err != nil {
 		t.Fatal(err)
 	}
 	shrunk, _ := parse(t, text)
-	fresh, _ := parse(t, Recommended("alpha", nodes(2)))
+	fresh, _ := parse(t, Recommended("alpha", nodes(2), ""))
+	if changes := conf.Diff(fresh, shrunk); len(changes) > 0 {
+		t.Errorf("differences %v:\n%s", changes, text)
+	}
+}
+
+func TestWithWitness(t *testing.T) {
+	pair := func(witness string) string { return string(Recommended("alpha", nodes(2), witness)) }
+	delayed := func(device, delay string) string {
+		return strings.NewReplacer(` stale_state="wait"`, "", `<device name="`+device+`"`, `<device name="`+device+`" delay="`+delay+`"`).Replace(pair(""))
+	}
+	for name, tc := range map[string]struct {
+		from, witness string
+		winner        cluster.NodeID
+	}{
+		"two_node":         {pair(""), "/w", 0},
+		"release 0.5":      {delayed("bmc1", "5"), "/w", 0},
+		"longer delay":     {delayed("bmc1", "15"), "/w", 1},
+		"second node's":    {delayed("bmc2", "5"), "/w", 2},
+		"another place":    {pair("/old"), "/w", 0},
+		"back to two_node": {pair("/old"), "", 0},
+	} {
+		text, err := WithWitness([]byte(tc.from), tc.witness)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		got, c := parse(t, text)
+		fresh, _ := parse(t, []byte(pair(tc.witness)))
+		changes := conf.Diff(fresh, got)
+		if c.ChosenWinner() != tc.winner || (len(changes) > 0) != (tc.winner != 0) || c.HasWitness() != (tc.witness != "") || c.Version != 2 {
+			t.Errorf("%s: differences %v in\n%s", name, changes, text)
+		}
+		if again, err := WithWitness(text, tc.witness); again != nil || err != nil {
+			t.Errorf("%s: a repetition returns %v and\n%s", name, err, again)
+		}
+	}
+	for text, want := range map[string]string{
+		string(Recommended("alpha", nodes(3), "")):                           "for two nodes",
+		strings.Replace(pair("/w"), ` witness="1"`, "", 1):                   "has a quorum disk",
+		strings.Replace(pair("/w"), `nodeid="1"`, `nodeid="1" votes="2"`, 1): "one vote",
+		strings.Replace(pair(""), `nodeid="1"`, `nodeid="17"`, 1):            "node IDs up to 16",
+	} {
+		if _, err := WithWitness([]byte(text), "/new"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v; want %q for\n%s", err, want, text)
+		}
+	}
+}
+
+func TestRetiringTheSecondNodeGivesTheRecommendedSingleNode(t *testing.T) {
+	text, err := backup.WithoutNode(Recommended("alpha", nodes(2), "/w"), "node2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shrunk, _ := parse(t, text)
+	fresh, _ := parse(t, Recommended("alpha", nodes(1), ""))
 	if changes := conf.Diff(fresh, shrunk); len(changes) > 0 {
 		t.Errorf("differences %v:\n%s", changes, text)
 	}
@@ -81,7 +142,11 @@ func TestDocumentsShowTheRecommendedConfiguration(t *testing.T) {
 		for i, n := range c.Nodes {
 			list = append(list, Node{Name: n.Name, Address: string(devices[i][1]), User: string(devices[i][2]), Password: string(devices[i][3]), Cipher: "3"})
 		}
-		written, _ := parse(t, Recommended(c.Name, list))
+		witness := ""
+		if c.HasWitness() {
+			witness = c.QuorumDisk.Device
+		}
+		written, _ := parse(t, Recommended(c.Name, list, witness))
 		if changes := conf.Diff(written, shown); len(changes) > 0 {
 			t.Errorf("%s differs from the recommended configuration: %v", file, changes)
 		}
@@ -114,7 +179,7 @@ func TestParseNodeProperties(t *testing.T) {
 		}
 		if n, err := ParseNode(operand, "fence"); err == nil {
 			accepted++
-			editor, err := conf.Edit("", Recommended("a", []Node{n}))
+			editor, err := conf.Edit("", Recommended("a", []Node{n}, ""))
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}

@@ -193,6 +193,7 @@ func (h *Host) install(ctx context.Context, hosts []*Host) error {
 		{"/etc/nsswitch.conf", "passwd: files\ngroup: files\nshadow: files\nhosts: files dns\n", 0o644},
 		{"/etc/machine-id", fmt.Sprintf("fa9f2c40b1d4c359a4200000000000%02x\n", h.number), 0o444},
 		{"/etc/rc.boot", bootScript, 0o755},
+		{"/usr/sbin/modprobe", "#!/bin/sh\necho 'the hosts of the lab share one kernel' >&2; exit 1\n", 0o755},
 		{"/etc/ssh/sshd_config", sshdConfig, 0o644},
 		{"/etc/libvirt/libvirtd.conf", libvirtdConf(h), 0o644},
 		{"/etc/libvirt/virtlogd.conf", virtlogdConf, 0o644},

@@ -51,7 +51,7 @@ func TestRebuild(t *testing.T) {
 		run(t, host1, "clusvcadm", "-M", "vm:win", "-m", host3.ClusterName())
 	}
 	t.Log(run(t, host1, "ccs", "--retirenode", host3.ClusterName()))
-	awaitNodes(t, c.Hosts[:2], "host1 host2", "votes 2 of 2, quorum 1, 2Node Quorate")
+	awaitWitness(t, SharedDir, host1, host2)
 	if left := run(t, host3, "sh", "-c", "find /var/lib/cmand -type f; find /etc/cluster /run/cluster -name 'authkey*' -o -name 'cluster.conf*'"); left != "" {
 		t.Errorf("the removed node keeps:\n%s", left)
 	}

@@ -22,21 +22,19 @@ func TestSetup(t *testing.T) {
 	if full {
 		s.refuseFaultyHosts(t, setup)
 	}
-	wantOutput(t, host1, setup, "Cluster alpha is running")
-	awaitNodes(t, s.Hosts[:2], "host1 host2", "votes 2 of 2, quorum 1, 2Node Quorate")
+	wantOutput(t, host1, setup, "The witness is "+chosenWitness, "now loads softdog", "Cluster alpha is running")
+	awaitWitness(t, chosenWitness, host1, host2)
 	key := s.keys(t, host1, host2)
 	if full {
 		wantOutput(t, host2, setup, "No change")
-		must(t, host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
-		s.watches["vm1"] = s.Watch("vm1")
-		run(t, host1, "ccs", "--addvm", "vm1", "--activate")
-		eventually(t, vmDeadline, "vm1 counts", counts(t, s.ownerOf(t, "vm:vm1"), "vm1"))
+		s.protectGuest(t)
 		awaitScript(t, host2, "clustat --check")
 		wantOutput(t, host1, setup, "nothing was changed", "it already has another")
 	}
 
 	wantOutput(t, host2, "ccs --joinnode"+withBMCs(host3), host3.ClusterName()+" has joined")
 	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate")
+	shell(t, host3, "[ ! -e "+chosenWitness+" ] && grep -x softdog /etc/modules-load.d/softdog.conf")
 	if s.keys(t, s.Hosts...) != key {
 		t.Error("adding a node changed the key")
 	}
@@ -52,23 +50,119 @@ func TestSetup(t *testing.T) {
 // TestSingleNodeGetsASecond sets up one node, and follows the example of ccs(8) that adds another.
 func TestSingleNodeGetsASecond(t *testing.T) {
 	prereq.Long(t)
-	s := &story{Lab: start(t, 2, programs(t)...)}
-	host1, host2, began := s.Hosts[0], s.Hosts[1], time.Now()
+	s := &story{Lab: start(t, 2, programs(t)...), watches: map[string]*Watch{}}
+	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
+	host1, host2, began := s.host1, s.host2, time.Now()
 	s.prepareSetup(t)
 	wantOutput(t, host1, "ccs --setup alpha"+withBMCs(host1), "Cluster alpha is running")
-	wantOutput(t, host1, "ccs --joinnode"+withBMCs(host2), "a single node")
+	s.protectGuest(t)
+	wantOutput(t, host1, "ccs --joinnode"+withBMCs(host2), "run ccs --stop")
 	page, err := os.ReadFile("../../../man/ccs.8")
 	must(t, err)
-	example := regexp.MustCompile(`(?s)ccs --stop\n.*?ccs --startall\n`).Find(page)
+	example := regexp.MustCompile(`ccs --stop\nccs --joinnode.*\n`).Find(page)
 	run(t, host1, "sh", "-ec", strings.NewReplacer("node1", host1.ClusterName(), "node2", host2.ClusterName(), "10.0.0.2", host2.PowerAddress()).Replace(string(example)))
-	awaitNodes(t, s.Hosts, "host1 host2", "votes 2 of 2, quorum 1, 2Node Quorate")
+	awaitWitness(t, chosenWitness, host1, host2)
+	eventually(t, vmDeadline, "vm1 counts again", counts(t, s.ownerOf(t, "vm:vm1"), "vm1"))
 	run(t, host1, "fence_check")
 	s.notFenced(t, began)
 }
 
+// TestSetWitness converts a pair as release 0.5 set it up, moves the witness to a device, and retires a node. The guest
+// runs throughout.
+func TestSetWitness(t *testing.T) {
+	prereq.Long(t)
+	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
+	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
+	host1, host2, began := s.host1, s.host2, time.Now()
+	const device = "/dev/mapper/witness"
+	for _, name := range []string{"witness", "data"} {
+		_, err := s.AddVolume(t.Context(), name, 8<<20)
+		must(t, err)
+	}
+	must(t, s.PowerOn(t.Context()))
+	s.prepareSetup(t)
+	wantOutput(t, host1, "ccs --setup alpha --witness none"+withBMCs(host1, host2), "has no witness", "Cluster alpha is running")
+	shell(t, host1, `sed -i 's/ stale_state="wait"//; s/<device name="bmc1"/& delay="5"/; s/config_version="1"/config_version="2"/' `+confFile+"; ccs_tool update "+confFile)
+	s.protectGuest(t)
+	wantOutput(t, host1, "cmand doctor", "ccs --setwitness")
+
+	wantOutput(t, host2, "ccs --setwitness --dry-run; ls -A "+SharedDir+" | grep -c fangnetz", "Nothing was changed", "\n0\n")
+	wantOutput(t, host2, "ccs --setwitness; echo status $?", "Restarted cmand on "+host1.ClusterName(), "Removed the fence delay", "status 0")
+	awaitWitness(t, chosenWitness, host1, host2)
+	wantOutput(t, host1, "ccs --setwitness", "No change")
+	wantOutput(t, host1, "mkfs.ext4 -q /dev/mapper/data; ccs --setwitness /dev/mapper/data", "holds data")
+	wantOutput(t, host1, "ccs --setwitness /root", "does not see")
+	wantOutput(t, host1, "ccs --setwitness "+device+" & ccs -h host2 --setwitness "+device+"; wait", "Removed the former witness", "No change")
+	awaitWitness(t, device, host1, host2)
+	awaitScript(t, host1, "clustat --check")
+
+	wantOutput(t, host1, "ccs --retirenode "+host2.ClusterName(), "Removed the former witness", "Erased")
+	awaitNodes(t, s.Hosts[:1], "host1", "votes 1 of 1, quorum 1, Quorate")
+	shell(t, host1, "cmp -n 1048576 /dev/zero "+device)
+	eventually(t, vmDeadline, "vm1 counts", counts(t, host1, "vm1"))
+	seen, err := s.watches["vm1"].Seen()
+	must(t, err)
+	checkOneRun(t, seen)
+	s.notFenced(t, began)
+}
+
+// TestSetupSurvivesAPulledCord cuts the power of a host and its BMC, on a pair as ccs --setwitness leaves it. It then
+// retires the dead node.
+func TestSetupSurvivesAPulledCord(t *testing.T) {
+	prereq.Long(t)
+	s := &story{Lab: start(t, 2, programs(t)...), watches: map[string]*Watch{}}
+	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
+	s.prepareSetup(t)
+	run(t, s.host1, "sh", "-ec", "ccs --setup alpha --witness none"+withBMCs(s.Hosts...)+"; ccs --setwitness")
+	s.protectGuest(t)
+	if s.ownerOf(t, "vm:vm1") != s.host2 {
+		run(t, s.host1, "clusvcadm", "-M", "vm:vm1", "-m", s.host2.ClusterName())
+	}
+	must(t, s.host2.AnswerOnly(t.Context(), s.host2))
+	must(t, s.host2.PowerOff())
+	awaitService(t, 4*time.Minute, "vm:vm1", "started "+s.host1.ClusterName(), s.host1)
+	eventually(t, vmDeadline, "vm1 counts on host1", counts(t, s.host1, "vm1"))
+	s.checkNeverTwice(t, "vm1")
+
+	boot := s.host1.Processes(QEMU("vm1"))
+	wantOutput(t, s.host1, "ccs --retirenode "+s.host2.ClusterName(), "Removed "+s.host2.ClusterName(), "Removed the former witness")
+	awaitNodes(t, s.Hosts[:1], "host1", "votes 1 of 1, quorum 1, Quorate")
+	eventually(t, vmDeadline, "vm1 counts on the single node", counts(t, s.host1, "vm1"))
+	if now := s.host1.Processes(QEMU("vm1")); len(now) != 1 || now[0].pid != boot[0].pid {
+		t.Errorf("QEMU was %v before the retirement, and is %v", boot, now)
+	}
+}
+
+// chosenWitness is the witness that ccs finds by itself for the cluster alpha.
+const chosenWitness = SharedDir + "/fangnetz-alpha.witness"
+
+// awaitWitness waits until a pair has all three votes, with a witness whose path begins with `path`.
+func awaitWitness(t *testing.T, path string, pair ...*Host) {
+	t.Helper()
+	for _, h := range pair {
+		awaitScript(t, h, `ccs_config_dump | grep -F 'device="`+path+`'; corosync-quorumtool -s | grep 'Total votes: *3'`)
+	}
+}
+
+// protectGuest starts vm1 as a service, and watches it.
+func (s *story) protectGuest(t *testing.T) {
+	must(t, s.host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
+	s.watches["vm1"] = s.Watch("vm1")
+	run(t, s.host1, "ccs", "--addvm", "vm1", "--activate")
+	eventually(t, vmDeadline, "vm1 counts", counts(t, s.ownerOf(t, "vm:vm1"), "vm1"))
+}
+
+// restartCmand extends stopAndStartCmand. Without systemd, only a crash of cmand leaves its services running.
+const restartCmand = `[ "$*" != "restart cmand.service" ] || { pkill -KILL -x cmand; while pgrep -x -r R,S,D cmand >/dev/null; do sleep 0.1; done; exec /etc/rc.boot cmand; }
+`
+
+// loadSoftdog replaces modprobe. Its device accepts keepalives, but never resets the host.
+const loadSoftdog = "#!/bin/sh\n[ \"$*\" = softdog ] && : >" + WatchdogDevice + "\n"
+
 func (s *story) prepareSetup(t *testing.T) {
 	for _, h := range s.Hosts {
-		must(t, h.WriteFile("/usr/sbin/systemctl", stopAndStartCmand, 0o755))
+		must(t, h.WriteFile("/usr/sbin/systemctl", stopAndStartCmand+restartCmand, 0o755))
+		must(t, h.WriteFile("/usr/sbin/modprobe", loadSoftdog, 0o755))
 		must(t, h.WriteFile("/root/password", PowerPassword+"\n", 0o600))
 	}
 }
@@ -89,9 +183,9 @@ func (s *story) refuseFaultyHosts(t *testing.T, setup string) {
 		host2.ClusterName()+": its BMC "+host2.PowerAddress(), host2.ClusterName()+": cannot log in to "+host1.ClusterName(),
 		host1.ClusterName()+": no packet from "+host2.ClusterName())
 	shell(t, host2, "mv /root/key /root/.ssh/id_rsa_cluster; ip rule del ipproto udp dport 5405 blackhole")
-	wantOutput(t, host1, setup+" --dry-run", `two_node="1"`, "All checks have passed")
+	wantOutput(t, host1, setup+" --dry-run", `witness="1"`, "All checks have passed")
 	for _, h := range s.Hosts {
-		if files := run(t, h, "find", "/etc/cluster", "/var/lib/cmand", "-type", "f"); files != "" {
+		if files := run(t, h, "find", "/etc/cluster", "/var/lib/cmand", SharedDir, "-type", "f"); files != "" {
 			t.Errorf("%s has:\n%s", h.Name, files)
 		}
 	}
@@ -118,6 +212,6 @@ func (s *story) surviveChangesAndPowerCut(t *testing.T) {
 	s.checkNeverTwice(t, "vm1")
 	awaitScript(t, host1, `line=$(clustat --check) || status=$?; echo "$status $line" | grep '^1 CLUSTER WARNING .* nodes_online=2;;;0;3'`)
 	wantOutput(t, host1, "ccs --retirenode "+host3.ClusterName(), "Removed "+host3.ClusterName())
-	awaitNodes(t, s.Hosts[:2], "host1 host2", "votes 2 of 2, quorum 1, 2Node Quorate")
+	awaitWitness(t, chosenWitness, s.Hosts[:2]...)
 	wantOutput(t, host1, "ccs --change bmc1 pasword=x; echo status $?", "add -i", "status 1")
 }

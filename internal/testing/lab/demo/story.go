@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"fangnetz/internal/model/timing"
 	"fangnetz/internal/testing/lab"
 )
 
@@ -20,7 +21,7 @@ type story struct {
 
 // run runs the example cluster from the first boot to a host's death.
 func (s *story) run() error {
-	for _, part := range []func(){s.boot, s.join, s.startVMs, s.migrate, s.compare, s.die} {
+	for _, part := range []func(){s.boot, s.join, s.startVMs, s.addWitness, s.migrate, s.compare, s.die} {
 		part()
 	}
 	return s.err
@@ -35,6 +36,9 @@ func (s *story) check(err error) {
 
 func (s *story) boot() {
 	s.narrate("Power on the two hosts of the example cluster")
+	for _, h := range s.lab.Hosts {
+		h.AddWatchdog(timing.DeviceTimeout)
+	}
 	began := time.Now()
 	s.check(s.lab.PowerOn(s.ctx))
 	s.took("both hosts booted in %s", round(time.Since(began)))
@@ -95,6 +99,12 @@ func (s *story) startVMs() {
 	s.do(s.host1, "clustat")
 	s.awaitCounter(s.host1, "vm1")
 	s.awaitCounter(s.host2, "vm2")
+}
+
+// addWitness converts the RHCS configuration to the one that ccs --setup writes for a pair.
+func (s *story) addWitness() {
+	s.narrate("Replace two_node with a witness on the shared storage, while the VMs keep running")
+	s.do(s.host1, "ccs", "--setwitness")
 }
 
 // awaitCounter waits until the guest counts on from where it is on that host.

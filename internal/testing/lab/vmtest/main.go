@@ -92,13 +92,23 @@ func (r *reader) powerOn(ctx context.Context) error {
 	return nil
 }
 
-// power operates the switch: `off HOST`, `on`, or `wait` until all hosts have turned themselves off.
+// power operates the switch: `off HOST`, `on`, or `wait` until all hosts have turned themselves off. `unplug HOST`
+// also cuts the power of the BMC, until `on`.
 func (r *reader) power(ctx context.Context, command string) error {
 	if name, ok := strings.CutPrefix(command, "off "); ok {
 		return r.lab.Host(name).PowerOff()
 	}
+	if name, ok := strings.CutPrefix(command, "unplug "); ok {
+		h := r.lab.Host(name)
+		return errors.Join(h.AnswerOnly(ctx, h), h.PowerOff())
+	}
 	switch command {
 	case "on":
+		for _, h := range r.lab.Hosts {
+			if err := h.AnswerOnly(ctx, nil); err != nil {
+				return err
+			}
+		}
 		return r.powerOn(ctx)
 	case "wait":
 		for _, h := range r.lab.Hosts {
@@ -108,7 +118,7 @@ func (r *reader) power(ctx context.Context, command string) error {
 		}
 		return nil
 	}
-	return errors.New("the switch knows off, on and wait")
+	return errors.New("the switch knows off, unplug, on and wait")
 }
 
 // lay puts the package and the machine's disk where "you" are.

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"fangnetz/internal/admin/setup"
+)
+
+// armWatchdogs gives nodes a watchdog device. A running cmand reports its device only when it joins, so it is
+// restarted if it has none yet. Its services keep running. A node without a device is only a warning, because its
+// BMC can still fence it.
+func (c *command) armWatchdogs(ctx context.Context, p *preflight, names []string) error {
+	for _, name := range names {
+		h := p.hosts[name]
+		a := ask(ctx, h, setup.Question{Watchdog: true})
+		for _, text := range a.Problems {
+			c.warn("fence_watchdog may be unable to fence %s, so a pulled power cord would need fence_ack_manual: %s", name, text)
+		}
+		if a.Loaded {
+			c.println("%s has no watchdog device, so it now loads softdog, also at boot.", name)
+		}
+		answered := len(a.Problems) == 0 && a.Addresses == nil // release 0.5 runs its checks instead
+		if !answered || a.Armed || !mayRun(ctx, h) {
+			continue
+		}
+		err := h.power(ctx, "systemctl restart cmand.service")
+		if err == nil {
+			err = awaitMembers(ctx, []string{name}, h)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot restart cmand on %s for its watchdog device: %w", name, err)
+		}
+		c.println("Restarted cmand on %s, so that it uses the watchdog device.", name)
+		if !ask(ctx, h, setup.Question{Watchdog: true}).Armed {
+			c.warn("cmand on %s cannot open the watchdog device, so a pulled power cord would need fence_ack_manual; run cmand doctor", name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,378 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/admin/witness"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// noWitness is the place that asks for two_node.
+const noWitness = "none"
+
+// voteTime is how long a new witness may take to vote.
+const voteTime = time.Minute
+
+// witnessPlan is the witness that a command will give a pair. Its Path is empty for two_node.
+type witnessPlan struct {
+	witness.Choice
+	pair     witness.Pair
+	declined bool     // the administrator asked for none
+	kept     bool     // the running pair has this witness already
+	rejected []string // why no mount was chosen
+}
+
+// pairOf returns two nodes that the command has reached. `text` is their cluster.conf, if they have one.
+func pairOf(cluster string, names []string, hosts map[string]*shellHost, text []byte) witness.Pair {
+	return witness.Pair{
+		Owner: witness.Owner{Cluster: cluster, Nodes: names}, Uses: witness.UsesOf(text),
+		Ask: func(ctx context.Context, node string, r witness.Request) witness.Reply {
+			// A step is finished even after an interrupt, so that it cannot overtake its own clean-up.
+			a := ask(context.WithoutCancel(ctx), hosts[node], setup.Question{Witness: &r})
+			if a.Witness == nil {
+				return witness.Reply{Problem: "cannot run its checks of the witness; install this release of Fangnetz there"}
+			}
+			return *a.Witness
+		},
+	}
+}
+
+func namesOf(c *conf.Config) (names []string) {
+	for _, n := range c.Nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// witnessOf returns the path of a configuration's witness, or "" if it has none or names it by its label.
+func witnessOf(c *conf.Config) string {
+	if !c.HasWitness() || c.QuorumDisk.Label != "" {
+		return ""
+	}
+	return c.QuorumDisk.Device
+}
+
+func checkPlace(place string) error {
+	if place == noWitness {
+		return nil
+	}
+	return witness.CheckPath(place)
+}
+
+// checkWitnessOption refuses --witness if the command does not result in a pair.
+func (c *command) checkWitnessOption(nodes int) error {
+	if c.q.has("witness") && nodes != 2 {
+		return fmt.Errorf("--witness is for two nodes, and the cluster would have %d", nodes)
+	}
+	return nil
+}
+
+// planWitness checks a place, or searches for one if `place` is empty. It leaves nothing behind.
+func planWitness(ctx context.Context, pair witness.Pair, place string) (w witnessPlan, err error) {
+	ctx, release := holdSignals(ctx)
+	defer release()
+	w.pair = pair
+	switch place {
+	case noWitness:
+		w.declined = true
+	case "":
+		w.Choice, w.rejected, err = pair.Find(ctx)
+	default:
+		w.Choice, err = pair.Check(ctx, place)
+	}
+	if ctx.Err() != nil {
+		err = errInterrupted
+	}
+	return w, err
+}
+
+// planWitness adds the witness of a new pair to the checks.
+func (p *preflight) planWitness(ctx context.Context, cluster, place string, text []byte) witnessPlan {
+	if len(p.names) != 2 || len(p.reached()) != 2 {
+		return witnessPlan{}
+	}
+	w, err := planWitness(ctx, pairOf(cluster, p.names, p.hosts, text), place)
+	if err != nil {
+		p.problems = append(p.problems, err.Error())
+		return witnessPlan{}
+	}
+	return w
+}
+
+// missing explains why the search has found nothing.
+func (w witnessPlan) missing() string {
+	if len(w.rejected) == 0 {
+		return "the hosts share no mount"
+	}
+	return "no mount can hold it (" + strings.Join(w.rejected, "; ") + ")"
+}
+
+const witnessRemedy = "ccs --setwitness PATH, with a shared directory or a blank LUN of 1 MiB"
+
+// announce says which witness a pair gets, and what that means.
+func (c *command) announce(w witnessPlan) {
+	const risk = "With two_node, a pulled power cord needs fence_ack_manual, and a node that starts alone may have to wait for its peer."
+	switch {
+	case w.kept:
+	case w.declined:
+		c.println("The pair has no witness. %s", risk)
+	case w.Path != "":
+		c.println("The witness is %s, %s that both hosts share.", w.Path, w.Kind)
+		c.println("Keep it and the cluster network on different switches: if both fail for minutes, all guests stop.")
+	case w.pair.Ask != nil:
+		c.warn("the pair has no witness, because %s. %s To add one, run %s.", w.missing(), risk, witnessRemedy)
+	}
+	for _, text := range w.Warnings {
+		c.warn("%s", text)
+	}
+}
+
+func (w witnessPlan) isNew() bool { return w.Path != "" && !w.kept }
+
+func (w witnessPlan) create(ctx context.Context) error {
+	if !w.isNew() {
+		return nil
+	}
+	return w.pair.Create(ctx, w.Choice)
+}
+
+// discard removes the witness that create has made, after a later step has failed.
+func (w witnessPlan) discard(ctx context.Context) error {
+	if !w.isNew() || w.Exists {
+		return nil
+	}
+	if err := w.pair.Remove(ctx, w.Path); err != nil {
+		return fmt.Errorf("cannot remove the unused witness %s: %w", w.Path, err)
+	}
+	return nil
+}
+
+// removeWitness deletes the witness of an earlier configuration, if that has one. It works on any node of that pair.
+func (c *command) removeWitness(ctx context.Context, old *conf.Config, on *shellHost) {
+	path := witnessOf(old)
+	if path == "" {
+		return
+	}
+	names := namesOf(old)
+	if err := pairOf(old.Name, names, map[string]*shellHost{names[0]: on}, nil).Remove(ctx, path); err != nil {
+		c.warn("the former witness %s is unused, but was not removed: %v", path, err)
+	} else {
+		c.println("Removed the former witness %s.", path)
+	}
+}
+
+// awaitVote waits until the witness votes on both nodes of a pair.
+func (p *preflight) awaitVote(ctx context.Context, path string) error {
+	if path == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, voteTime)
+	defer cancel()
+	for _, name := range p.names {
+		for problem := "cmand does not answer"; ; {
+			if st, err := p.hosts[name].client.Status(ctx); err == nil && st.Device != nil {
+				if problem = st.Device.Problem; st.Device.Voting && st.Device.Name == path {
+					break
+				}
+			}
+			if wait.Sleep(ctx, 200*time.Millisecond) != nil {
+				return fmt.Errorf("the witness %s does not vote on %s yet: %s; the pair has no failover until it does, so run cmand doctor", path, name, problem)
+			}
+		}
+	}
+	return nil
+}
+
+// setWitness implements --setwitness.
+func (c *command) setWitness(ctx context.Context, _ string) (err error) {
+	place := ""
+	if len(c.q.operands) > 1 {
+		return errors.New("write ccs --setwitness [PATH | none]")
+	} else if len(c.q.operands) == 1 {
+		place = c.q.operands[0]
+		err = checkPlace(place)
+	}
+	if err == nil {
+		err = c.changeWitness(ctx, place)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot set the witness: %w", err)
+	}
+	return nil
+}
+
+// openPair connects to both nodes of a running pair, and locks out other commands that change its witness.
+func (c *command) openPair(ctx context.Context) (l *live, p *preflight, unlock func(), err error) {
+	if l, err = c.openLive(ctx); err != nil {
+		return nil, nil, nil, err
+	}
+	if err := setup.CheckPair(l.config); err != nil {
+		return nil, nil, nil, err
+	}
+	for _, n := range l.config.Nodes {
+		if !l.state.Member(n.ID).Online {
+			return nil, nil, nil, fmt.Errorf("both nodes must be members; start cmand on %s first", n.Name)
+		}
+	}
+	p = c.beginPreflight(ctx, namesOf(l.config))
+	if err := p.verdict(); err != nil {
+		return nil, nil, nil, err
+	}
+	if unlock, err = p.hosts[slices.Min(p.names)].lock(ctx); err != nil {
+		return nil, nil, nil, err
+	}
+	if l, err = c.openLive(ctx); err != nil { // the holder of the lock may have changed the configuration
+		unlock()
+	}
+	return l, p, unlock, err
+}
+
+// changeWitness gives a running pair a witness, moves it or removes it. No service stops.
+func (c *command) changeWitness(ctx context.Context, place string) error {
+	l, p, unlock, err := c.openPair(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	old := l.config
+	w, err := p.planChange(ctx, l, place)
+	if err != nil {
+		return err
+	}
+	edit := func(l *live) ([]byte, error) { return setup.WithWitness(l.text, w.Path) }
+	if w.isNew() && c.q.has("dry-run") { // cmand refuses to consider a witness that does not exist
+		return c.previewWitness(ctx, l, w)
+	}
+	_, release := holdSignals(ctx)
+	defer release()
+	ctx = context.WithoutCancel(ctx)
+	if w.Path != "" && !c.q.has("dry-run") {
+		if err := c.armWatchdogs(ctx, p, p.names); err != nil {
+			return err
+		}
+	}
+	if err := w.create(ctx); err != nil {
+		return err
+	}
+	l, changed, err := c.update(ctx, l, edit, nil)
+	if err != nil {
+		if now, unknown := c.openLive(ctx); unknown == nil && witnessOf(now.config) != w.Path {
+			err = errors.Join(err, w.discard(ctx))
+		}
+		return err
+	}
+	c.printIf(!changed, "No change.")
+	if changed {
+		c.announce(w)
+	}
+	c.noteWinner(old, l.config)
+	if c.q.has("dry-run") {
+		return nil
+	}
+	if err := p.awaitVote(ctx, w.Path); err != nil {
+		return err
+	}
+	if witnessOf(old) != w.Path {
+		c.removeWitness(ctx, old, l.shellHost)
+	}
+	return nil
+}
+
+// planChange checks the place for the witness of a running pair.
+func (p *preflight) planChange(ctx context.Context, l *live, place string) (w witnessPlan, err error) {
+	pair, current := pairOf(l.config.Name, p.names, p.hosts, l.text), witnessOf(l.config)
+	if place != noWitness {
+		if err := p.checkReleases(ctx, l); err != nil {
+			return w, err
+		}
+	}
+	if current != "" && (place == "" || pair.Owner.Names(place, current)) {
+		return witnessPlan{Choice: witness.Choice{Path: current}, kept: true}, nil
+	}
+	if w, err = planWitness(ctx, pair, place); err == nil && w.Path == "" && !w.declined {
+		err = fmt.Errorf("%s; run %s", w.missing(), witnessRemedy)
+	}
+	return w, err
+}
+
+// unknownWitness is how release 0.5 reports the attribute. That release would use the witness as a plain quorum disk.
+const unknownWitness = "unknown attribute witness"
+
+// checkReleases returns an error unless the running cmand of each node supports a witness.
+func (p *preflight) checkReleases(ctx context.Context, l *live) error {
+	next, err := setup.WithWitness(l.text, "/witness")
+	if err != nil || next == nil {
+		return err
+	}
+	for _, name := range p.names {
+		answer, err := p.hosts[name].client.Check(ctx, next)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, p.hosts[name].unanswered(err))
+		}
+		for _, f := range answer.Findings {
+			if strings.Contains(f.Message, unknownWitness) {
+				return fmt.Errorf("%s runs release 0.5, which has no witness; finish the upgrade first", name)
+			}
+		}
+	}
+	return nil
+}
+
+func (c *command) previewWitness(ctx context.Context, l *live, w witnessPlan) error {
+	next, err := setup.WithWitness(l.text, w.Path)
+	if err != nil {
+		return err
+	}
+	warnings, err := l.newWarnings(ctx, next)
+	if err != nil {
+		return err
+	}
+	c.announce(w)
+	_, err = c.updated(ctx, l, next, warnings)
+	return err
+}
+
+// noteWinner says what has become of the fence delay of a pair that has received a witness.
+func (c *command) noteWinner(old, now *conf.Config) {
+	switch winner := now.ChosenWinner(); {
+	case old.HasWitness() || !now.HasWitness():
+	case winner != 0:
+		c.println("The fence delay stays, so %s wins a split. Without a delay, the node with more services would win.", now.NodeByID(winner).Name)
+	case old.ChosenWinner() != 0:
+		c.println("Removed the fence delay of 5 seconds. The node with more services now wins a split.")
+	}
+}
+
+// restoredWitness checks the witness of a backup, which the option --witness can replace. It returns the
+// configuration to restore.
+func (c *command) restoredWitness(ctx context.Context, text []byte, config *conf.Config, hosts []*shellHost) (w witnessPlan, _ []byte, err error) {
+	place := cmp.Or(c.q.asked["witness"], witnessOf(config))
+	if place == "" {
+		return w, text, nil
+	}
+	if err := setup.CheckPair(config); err != nil {
+		return w, nil, err
+	}
+	names := namesOf(config)
+	pair := pairOf(config.Name, names, map[string]*shellHost{names[0]: hosts[0], names[1]: hosts[1]}, text)
+	pair.Owner.Configured = place == witnessOf(config)
+	if w, err = planWitness(ctx, pair, place); err != nil {
+		return w, nil, fmt.Errorf("nothing was changed: %w; --witness names another place for the witness, or none", err)
+	}
+	if !c.q.has("witness") {
+		return w, text, nil
+	}
+	next, err := setup.WithWitness(text, w.Path)
+	if next == nil {
+		next = text
+	}
+	return w, next, err
+}

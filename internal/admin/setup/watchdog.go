@@ -1,0 +1,84 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/proc"
+)
+
+const (
+	watchdogDevice = "/dev/watchdog"
+	softdogFile    = "/etc/modules-load.d/softdog.conf"
+)
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// loadWatchdog loads softdog if the host has no watchdog device. If the device is softdog, it also has it loaded at
+// every boot. `root` is a path prefix that only tests set.
+func loadWatchdog(ctx context.Context, root string) (a Answer) {
+	if !exists(root + watchdogDevice) {
+		if err := modprobe(ctx, root); err != nil {
+			return Answer{Problems: []string{err.Error()}}
+		}
+		a.Loaded = true
+	}
+	a.Armed = armed(root)
+	identity, _ := os.ReadFile(root + "/sys/class/watchdog/watchdog0/identity")
+	if a.Loaded || strings.TrimSpace(string(identity)) == "Software Watchdog" {
+		if err := loadAtBoot(root + softdogFile); err != nil {
+			a.Problems = []string{fmt.Sprintf("softdog will be missing after a reboot: %v", err)}
+		}
+	}
+	return a
+}
+
+func modprobe(ctx context.Context, root string) error {
+	if exists(root + "/run/systemd/container") {
+		return fmt.Errorf("this container has no %s, and softdog would reset the machine that runs it", watchdogDevice)
+	}
+	cmd, output := exec.Command("modprobe", "softdog"), proc.Tail(512)
+	cmd.Stdout, cmd.Stderr = output, output
+	if err := proc.Run(ctx, cmd); err != nil {
+		return fmt.Errorf("cannot load softdog: %v: %s", err, strings.TrimSpace(output.String()))
+	}
+	if !exists(root + watchdogDevice) {
+		return fmt.Errorf("softdog has not created %s", watchdogDevice)
+	}
+	return nil
+}
+
+func loadAtBoot(file string) error {
+	text, _ := os.ReadFile(file) // a missing file is created
+	if slices.Contains(strings.Split(string(text), "\n"), "softdog") {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return atomicfile.WriteFile(file, append([]byte("softdog\n"), text...), 0o644)
+}
+
+// armed reports whether cmand's watchdog process has the device open.
+func armed(root string) bool {
+	names, _ := filepath.Glob(root + "/proc/[0-9]*/comm")
+	return slices.ContainsFunc(names, func(file string) bool {
+		if name, _ := os.ReadFile(file); string(name) != "cmand-watchdog\n" {
+			return false
+		}
+		descriptors, _ := filepath.Glob(filepath.Dir(file) + "/fd/*")
+		return slices.ContainsFunc(descriptors, func(link string) bool {
+			target, _ := os.Readlink(link)
+			return strings.HasPrefix(target, watchdogDevice)
+		})
+	})
+}
