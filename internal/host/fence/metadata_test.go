@@ -221,7 +221,7 @@ func TestStatus(t *testing.T) {
 		method("odd", device("human"), device("itself"), device("x"), device("absent"))}
 	for index, want := range []string{
 		`method "dual", device "pdu1": on; method "dual", device "pdu2": off; method "dual", device "pdu1": exit status 1: Failed: You have to enter plug number or machine identification`,
-		`method "odd", device "human": this built-in agent supports neither status nor unfencing; method "odd", device "itself": this built-in agent supports neither status nor unfencing; method "odd", device "x": fencedevice "x" is not defined; ` +
+		`method "odd", device "human": this built-in agent supports neither status nor unfencing; method "odd", device "itself": no status; method "odd", device "x": fencedevice "x" is not defined; ` +
 			`method "odd", device "absent": not found in ` + dir + `:/usr/bin:/bin`,
 	} {
 		all, err := f.Status(t.Context(), cfg, 1, index)
@@ -251,6 +251,8 @@ func stateOf(s cluster.DeviceState) string {
 	switch {
 	case s.Error != "":
 		return s.Error
+	case s.NoStatus:
+		return "no status"
 	case s.On:
 		return "on"
 	}

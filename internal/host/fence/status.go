@@ -23,10 +23,11 @@ func (f *Fencer) Status(ctx context.Context, cfg *conf.Config, node cluster.Node
 	for _, d := range m.Devices {
 		l, err := readLine(cfg, n.Name, d, meta)
 		s := cluster.DeviceState{Attempt: l.attempt(m.Name, nil), Exit: -1}
-		if err == nil {
+		s.NoStatus = err == nil && l.is(watchdog)
+		if err == nil && !s.NoStatus {
 			err = l.program()
 		}
-		if err == nil {
+		if err == nil && !s.NoStatus {
 			m, _ := meta(l.agent)
 			s.NoStatus = m.lacksStatus()
 		}
