@@ -24,16 +24,7 @@ func (m *Manager) membership(ev View) {
 	m.freeSlot() // services that wait for a departed node must be reconsidered
 	m.resetStaleCheck(ev)
 	m.Ring, m.Quorate, m.LastOp = ev.Ring, ev.Quorate, max(m.LastOp, ev.LastOp)
-	if m.conf.VotesOf(ev.Online) == m.conf.VotesOf(m.nodeIDs()) {
-		m.ExpectedOverride = 0 // all nodes are back
-	} else if m.ExpectedOverride > 0 {
-		m.ExpectedOverride = m.conf.ExpectedAfter(ev.Online, m.ExpectedOverride)
-	}
-	if ev.Quorate && m.ExpectedOverride == 0 && !m.conf.QuorumCounts(ev.Online) {
-		m.note(0, "notice", "Waiting for quorum: the votes present (%d) are not a majority, and expected_votes %d is too low to be safe; to continue with these nodes, run cman_tool expected -e",
-			m.conf.VotesOf(ev.Online), m.conf.ExpectedVotes)
-		m.Quorate = false
-	}
+	m.followExpected(ev)
 	victims := m.nodesWhere((*node).victim)
 	left, joined := m.changes(ev)
 	m.reassignWork(left)
@@ -93,6 +84,21 @@ func (m *Manager) membership(ev View) {
 	}
 	m.updateMembers(joined)
 	m.evaluate()
+}
+
+// followExpected updates the override of the expected votes for a view, and rejects a quorum that rests on an
+// unsafe expected_votes.
+func (m *Manager) followExpected(ev View) {
+	if m.conf.VotesOf(ev.Online) == m.conf.VotesOf(m.nodeIDs()) {
+		m.ExpectedOverride = 0 // all nodes are back
+	} else if m.ExpectedOverride > 0 {
+		m.ExpectedOverride = m.conf.ExpectedAfter(ev.Online, m.ExpectedOverride)
+	}
+	if ev.Quorate && m.ExpectedOverride == 0 && !m.conf.QuorumCounts(ev.Online) {
+		m.note(0, "notice", "Waiting for quorum: the votes present (%d) are not a majority, and expected_votes %d is too low to be safe; to continue with these nodes, run cman_tool expected -e",
+			m.conf.VotesOf(ev.Online), m.conf.ExpectedVotes)
+		m.Quorate = false
+	}
 }
 
 // changes updates the node states from a view. It returns the nodes whose cmand has left and those whose
