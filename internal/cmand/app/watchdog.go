@@ -14,6 +14,7 @@ import (
 
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/storage"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -36,6 +37,7 @@ type watchdogProcess struct {
 	*watchdog.Processes
 	device   string
 	services string // directory with one file for each service that may be running on this node
+	host     storage.Host
 	log      *slog.Logger
 
 	disarmedFile string
@@ -93,14 +95,29 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 }
 
 // Running returns the PIDs of the running VMs. It also returns an error if the list may be incomplete, or if
-// services may still be running; the error then names those services.
+// services or DLM lockspaces may still be active; the error then names them.
 func (g *watchdogProcess) Running(vms []string) ([]int, error) {
 	pids, err := g.Processes.Running(vms)
 	services, serr := watchdog.Services(g.services)
 	if len(services) > 0 {
 		serr = errors.Join(serr, fmt.Errorf("%s may still be running", strings.Join(services, ", ")))
 	}
-	return pids, errors.Join(err, serr)
+	return pids, errors.Join(err, serr, g.heldLocks())
+}
+
+// heldLocks returns an error if this node may have a DLM lockspace for which its watchdog resets it.
+func (g *watchdogProcess) heldLocks() error {
+	g.mu.Lock()
+	watched := g.armed.Lockspaces
+	g.mu.Unlock()
+	if !watched {
+		return nil
+	}
+	names, err := g.host.HeldLockspaces(false)
+	if len(names) > 0 {
+		return fmt.Errorf("DLM lockspaces exist: %s", strings.Join(names, ", "))
+	}
+	return err
 }
 
 // configure sends the list of managed VMs to the watchdog process, and logs the watchdog device if it has
@@ -165,13 +182,13 @@ func (g *watchdogProcess) idle() bool {
 }
 
 // leave stops the watchdog process if cmand left the cluster cleanly (inOrder) or nothing runs on this node.
-// Otherwise the process keeps running and kills the VMs when its timeout expires.
+// Otherwise, and while lockspaces remain, the process keeps running and acts when its timeout expires.
 func (g *watchdogProcess) leave(ctx context.Context, inOrder bool) {
 	if g == nil {
 		return
 	}
 	defer g.Close()
-	if !inOrder && !g.idle() {
+	if mayLeaveGuests := inOrder && g.heldLocks() == nil; !mayLeaveGuests && !g.idle() {
 		return
 	}
 	if err := g.Disarm(ctx); err != nil {
@@ -197,7 +214,8 @@ func watchdogCommand(stderr io.Writer) *cli.Command {
 			if err != nil {
 				log.Warn("cannot fully protect the watchdog process; memory or CPU pressure could delay self-fencing", "err", err)
 			}
-			return watchdog.Serve(context.Background(), watchdog.Options{Socket: c.Args().First(), Log: log.Info, Warn: log.Warn, OpenRing: observeRing})
+			return watchdog.Serve(context.Background(), watchdog.Options{Socket: c.Args().First(), Log: log.Info, Warn: log.Warn, OpenRing: observeRing,
+				Lockspaces: storage.Local().HeldLockspaces})
 		},
 	}
 }

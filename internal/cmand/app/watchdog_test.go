@@ -21,7 +21,7 @@ import (
 
 // pair is a configuration of two nodes and one machine.
 func pair(timeout time.Duration) *conf.Config {
-	return &conf.Config{Nodes: make([]conf.Node, 2), InquorateTimeout: timeout,
+	return &conf.Config{Nodes: make([]conf.Node, 2), InquorateTimeout: timeout, WatchdogTimeout: 10 * time.Second,
 		Services: []conf.Service{{Name: "nosuch", VM: &conf.VM{}}}}
 }
 

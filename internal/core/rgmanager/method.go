@@ -125,7 +125,7 @@ func (m *Manager) ineffective(method conf.FenceMethod, victim, by cluster.NodeID
 	if m.Maintenance.Disarmed.Has(victim) && (m.fabric(method) || m.selfFencing(method)) {
 		return reason.New(whyDisarmed, m.nodeName(victim))
 	}
-	if m.selfFencing(method) && m.anyNode((*node).runsDLM) {
+	if m.selfFencing(method) && m.watchdogKeepsLocks(victim) {
 		return reason.New(whyWatchdogKeepsLocks, m.nodeName(victim))
 	}
 	if !m.fabric(method) {

@@ -31,7 +31,7 @@ func (s *Supervisor) Start(ctx context.Context, c Cluster, service Service) erro
 		case service == CLVMD && locking == LockingLocal:
 			return errors.New("cluster locking is disabled in lvm.conf; run lvmconf --enable-cluster")
 		}
-		if err := s.Host.Prerequisites(demand.Conf); err != nil {
+		if err := s.Host.Prerequisites(demand); err != nil {
 			return err
 		}
 		automatic := !*done && !service.scripted(demand.Conf)

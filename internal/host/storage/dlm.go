@@ -23,11 +23,8 @@ const (
 )
 
 // Lockspaces returns the names of the kernel's DLM lockspaces, sorted.
-func (h Host) Lockspaces() (names []string) {
-	entries, _ := os.ReadDir(h.path(lockspaceDir)) // the directory is missing until the module is loaded
-	for _, e := range entries {
-		names = append(names, e.Name())
-	}
+func (h Host) Lockspaces() []string {
+	names, _ := h.readLockspaces()
 	return names
 }
 

@@ -31,8 +31,8 @@ func (s Service) scripted(c *conf.Config) bool {
 
 // nextStep returns the current state and the next action, and so defines the start order. It reads only
 // local files, so it cannot hang on shared storage.
-func (s *Supervisor) nextStep(c *conf.Config) step {
-	h, p := s.Host, &s.progress
+func (s *Supervisor) nextStep(demand Demand) step {
+	h, p, c := s.Host, &s.progress, demand.Conf
 	lvm, mounts := h.LVMLocking() == LockingDLM, h.ConfiguredMounts()
 	wanted := c.DLM.Wanted || lvm || len(mounts) > 0
 	if CLVMD.scripted(c) {
@@ -45,7 +45,7 @@ func (s *Supervisor) nextStep(c *conf.Config) step {
 	if !wanted && !p.DLM {
 		return step{}
 	}
-	if err := h.Prerequisites(c); err != nil {
+	if err := h.Prerequisites(demand); err != nil {
 		// Report StorageFailed while GFS2 file systems are still unmounted, because services would otherwise
 		// start and write to the empty mount points.
 		if !p.Mounted && len(c.Nodes) > 1 {
@@ -76,9 +76,9 @@ func (s *Supervisor) nextStep(c *conf.Config) step {
 }
 
 // Prerequisites returns an error if an administrator must fix something before shared storage can start.
-func (h Host) Prerequisites(c *conf.Config) error {
+func (h Host) Prerequisites(demand Demand) error {
 	switch {
-	case len(c.Nodes) == 1:
+	case len(demand.Conf.Nodes) == 1:
 		return errors.New("DLM needs corosync, which a cluster of one node does not run")
 	case !h.System.Installed(dlmControld):
 		return errors.New("dlm_controld is not installed; install the package dlm-controld (dlm on RPM systems)")
@@ -88,14 +88,13 @@ func (h Host) Prerequisites(c *conf.Config) error {
 		return errors.New("lvmlockd is not installed; install the package lvm2-lockd")
 	case h.System.PID(dlmControld) != 0:
 		return nil
-	case onlyWatchdogFencing(c):
-		return errors.New("fence_watchdog does not release DLM locks; configure power or storage fencing")
+	case demand.NoWatchdog && onlyWatchdogFencing(demand.Conf):
+		return errors.New("fence_watchdog does not release the DLM locks of release 0.5; upgrade all nodes, or configure power or storage fencing")
 	}
 	return h.CheckDLMConf()
 }
 
-// onlyWatchdogFencing reports whether fence_watchdog is the only automatic fence agent. That agent does not
-// release DLM locks, so no node could be fenced automatically once DLM runs.
+// onlyWatchdogFencing reports whether fence_watchdog is the only automatic fence agent.
 func onlyWatchdogFencing(c *conf.Config) bool {
 	watchdog := false
 	for _, d := range c.FenceDevices {
@@ -155,8 +154,9 @@ func (s *Supervisor) startDLM(ctx context.Context, c *conf.Config) error {
 		}
 	}
 	// Command-line options override dlm.conf. cmand does the startup fencing and applies the fencing
-	// delays.
-	argv := []string{dlmControld, "--foreground", "--enable_fencing=1", "--enable_startup_fencing=0", "--post_join_delay=0", "--enable_concurrent_fencing=1"}
+	// delays. A node without quorum that feeds its watchdog because it is idle must not be able to join a lockspace.
+	argv := []string{dlmControld, "--foreground", "--enable_fencing=1", "--enable_startup_fencing=0", "--post_join_delay=0", "--enable_concurrent_fencing=1",
+		"--enable_quorum_lockspace=1"}
 	return h.System.Start(ctx, argv, func() bool {
 		status, _ := h.System.Run(ctx, "dlm_tool", "status")
 		return strings.Contains(status, " M add ") // dlm_controld is ready once its status lists a member.

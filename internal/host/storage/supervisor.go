@@ -103,7 +103,7 @@ func New(o Options, c *conf.Config) (*Supervisor, cluster.Storage) {
 		s.progress = progress{Format: progressFormat}
 	}
 	s.saved = s.progress
-	next := s.nextStep(c)
+	next := s.nextStep(Demand{Conf: c})
 	s.publish(next.state, next.reason)
 	return s, s.report
 }
@@ -160,7 +160,7 @@ func (s *Supervisor) reconcile(ctx context.Context) {
 			s.leave(ctx, demand.Shutdown)
 			return
 		}
-		next := s.nextStep(demand.Conf)
+		next := s.nextStep(demand)
 		switch {
 		case next.run == nil:
 			s.publish(next.state, next.reason)

@@ -116,7 +116,7 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 		return nil, err
 	}
 	armed := p.rearm(config)
-	armed.Services, armed.Leases = true, true
+	armed.Services, armed.Leases, armed.Lockspaces = true, true, p.watchesLocks()
 	return &answer{Version: protocol, Armed: &armed}, nil
 }
 
@@ -137,6 +137,7 @@ func (p *process) rearm(config Config) Armed {
 		case err == nil:
 			p.noted = ""
 			p.device.Store(d)
+			p.hadDevice.Store(true)
 			p.queueLog(p.o.Log, "watchdog device armed", "device", d.path, "timeout", d.timeout)
 		case p.noted != err.Error():
 			p.noted = err.Error()

@@ -20,6 +20,8 @@ type Options struct {
 
 	// OpenRing connects to corosync. It is called only while Config.RingLease is set.
 	OpenRing func() (Ring, error)
+	// Lockspaces lists the node's DLM lockspaces. If `final` is set and there is none, it must prevent new ones.
+	Lockspaces func(final bool) ([]string, error)
 
 	processes *Processes   // lets tests replace how processes are read and killed
 	reboot    func() error // lets tests avoid rebooting the host
@@ -53,6 +55,7 @@ type process struct {
 	lapsed     atomic.Bool            // the same, because the leases have expired
 	serviceDir atomic.Pointer[string] // directory that lists the running services (Config.Services); nil while not configured
 	device     atomic.Pointer[device] // nil if no device is open
+	hadDevice  atomic.Bool            // a device has been open, so the other nodes may rely on this process
 	change     sync.Mutex             // serializes opening and closing the device, which can be slow
 	noted      string                 // last logged error from opening the device
 }
@@ -159,9 +162,9 @@ func (p *process) act(v verdict, l leaseVerdict) {
 	}
 	if v.reboot && !p.rebooting {
 		p.rebooting = true
-		why := "a VM or service may still be running after inquorate_timeout; rebooting this node"
+		why := "a VM, service or DLM lockspace may still be running after inquorate_timeout; rebooting this node"
 		if l.reboot {
-			why = "a VM or service may still be running without the peer and the witness; rebooting this node"
+			why = "a VM, service or DLM lockspace may still be running without the peer and the witness; rebooting this node"
 		}
 		p.queueLog(p.o.Warn, why, "since_keepalive", p.unfed())
 		go p.end()
@@ -233,7 +236,7 @@ func (p *process) end() {
 // looker scans for running VMs and services and kills the VMs when required. It runs outside the event
 // loop because both steps can be slow.
 func (p *process) looker() {
-	output, told := "", ""
+	output, told, toldLocks := "", "", false
 	for {
 		var names []string
 		select {
@@ -269,8 +272,9 @@ func (p *process) looker() {
 			told = left
 			p.queueLog(p.o.Warn, "services may still be running; this node reboots unless cmand stops them", "services", left, "err", serr)
 		}
+		runs := err != nil || len(found) > 0 || serr != nil || len(services) > 0
 		select {
-		case p.scanResults <- scanResult{at: at, runs: err != nil || len(found) > 0 || serr != nil || len(services) > 0}:
+		case p.scanResults <- scanResult{at: at, runs: p.holdsLocks(&toldLocks) || runs}:
 		case <-p.ended:
 			return
 		}

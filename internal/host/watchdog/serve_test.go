@@ -54,7 +54,7 @@ func serve(t *testing.T, kill func(*qemu) error) *served {
 	return serveOn(t, filepath.Join(shortDir(t), "s"), kill)
 }
 
-func serveOn(t *testing.T, socket string, kill func(*qemu) error) *served {
+func serveOn(t *testing.T, socket string, kill func(*qemu) error, adjust ...func(*Options)) *served {
 	t.Helper()
 	s := &served{socket: socket, reboots: make(chan time.Duration, 1), logged: &log{},
 		processes: &Processes{kill: kill, ignore: foreign}}
@@ -63,7 +63,7 @@ func serveOn(t *testing.T, socket string, kill func(*qemu) error) *served {
 	s.ended = make(chan struct{})
 	go func() {
 		defer close(s.ended)
-		err = Serve(ctx, Options{
+		o := Options{
 			Socket: s.socket, Log: s.logged.add, Warn: s.logged.add, processes: s.processes,
 			reboot: func() error {
 				select {
@@ -72,7 +72,11 @@ func serveOn(t *testing.T, socket string, kill func(*qemu) error) *served {
 				}
 				return errors.New("not here")
 			},
-		})
+		}
+		for _, change := range adjust {
+			change(&o)
+		}
+		err = Serve(ctx, o)
 	}()
 	s.stop = sync.OnceValue(func() error { cancel(); <-s.ended; return err })
 	t.Cleanup(func() { _ = s.stop() })

@@ -57,6 +57,8 @@ type Armed struct {
 	Services bool `json:"services,omitempty"`
 	// Leases reports whether the process knows Config.RingLease. A process of release 0.5 does not.
 	Leases bool `json:"leases,omitempty"`
+	// Lockspaces reports whether a DLM lockspace counts as running.
+	Lockspaces bool `json:"lockspaces,omitempty"`
 }
 
 // FeedTime is the maximum interval between keepalives from a healthy cmand.

@@ -47,7 +47,7 @@ const sbdDisk = "/dev/mapper/sbd"
 
 // cordRack returns two running hosts with simulated watchdog devices.
 func cordRack(b *testing.B, watchdog time.Duration) *Lab {
-	l := rack(b, 2, programs(b)...)
+	l := rack(b, 2, append(programs(b), "../../../bin/mkqdisk")...)
 	_, err := l.AddVolume(b.Context(), "sbd", 4<<20)
 	must(b, err)
 	for _, h := range l.Hosts {

@@ -17,6 +17,9 @@ const emulatedLimit = 6 * time.Minute
 type sanRig struct {
 	*Lab
 	host1, host2 *Host
+
+	onBoot    string // commands that precede the daemons
+	partition string // of SharedDisk, for the group; empty for the whole disk
 }
 
 func newSANRig(t *testing.T, n int) *sanRig { return newSlowedSANRig(t, n, 3) }
@@ -37,17 +40,17 @@ func newSlowedSANRig(t *testing.T, n, slowdown int) *sanRig {
 			}
 		}
 	})
-	return &sanRig{l, l.Hosts[0], l.Hosts[1]}
+	return &sanRig{Lab: l, host1: l.Hosts[0], host2: l.Hosts[1]}
 }
 
 // form boots the hosts and sets up the storage as an administrator would.
 func (r *sanRig) form(t *testing.T, config, daemons string) {
 	for _, h := range r.Hosts {
 		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", config, 0o640))
-		r.check(t, h.WriteFile("/etc/rc.local", "lvmconf --enable-cluster; /etc/rc.boot "+daemons, 0o644))
+		r.check(t, h.WriteFile("/etc/rc.local", r.onBoot+"lvmconf --enable-cluster; /etc/rc.boot "+daemons, 0o644))
 	}
 	r.boot(t, r.Hosts...)
-	r.sh(t, r.host1, fmt.Sprintf("%s; lvcreate -n gfs -L 128M vg; mkfs.gfs2 -OK -p lock_dlm -t lab:gfs -j %d -J 8 /dev/vg/gfs", lvmGuideCommand(t, "vgcreate --shared vg_cluster"), len(r.Hosts)))
+	r.sh(t, r.host1, fmt.Sprintf("%s; lvcreate -n gfs -L 128M vg; mkfs.gfs2 -OK -p lock_dlm -t lab:gfs -j %d -J 8 /dev/vg/gfs", lvmGuideCommand(t, "vgcreate --shared vg_cluster")+r.partition, len(r.Hosts)))
 	for _, h := range r.Hosts {
 		r.sh(t, h, "echo /dev/vg/gfs /gfs gfs2 noauto,noatime >/etc/fstab; sync; cmand storage start gfs2")
 	}

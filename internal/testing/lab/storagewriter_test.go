@@ -29,6 +29,11 @@ func (r *sanRig) watchVolumeWriter(t *testing.T, h *Host, mapperName string) fun
 	var device string
 	_, err := fmt.Sscanf(r.sh(t, h, "dmsetup table "+mapperName), "%d %d linear %s %d", &start, &length, &device, &offset)
 	r.check(t, err)
+	if r.partition != "" {
+		_, err = fmt.Sscan(r.sh(t, h, "cat /sys/dev/block/"+device+"/start"), &start)
+		r.check(t, err)
+		offset += start
+	}
 	return func() (s writerSector) {
 		lun, err := os.Open(filepath.Join(rackDir, "storage/shared"))
 		r.check(t, err)
