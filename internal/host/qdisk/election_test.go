@@ -1,6 +1,7 @@
 package qdisk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -34,6 +35,9 @@ type node struct {
 	*Election
 	frozen, hung, broken bool // the process; its I/O; its I/O
 
+	copied          *Contents     // the copy of the disk that it uses; nil for the original
+	guarded, inRing time.Duration // ends of the two leases that its watchdog enforces
+
 	phase int // of the cycle: idle, write, read, complete
 	cycle Cycle
 	due   time.Duration
@@ -46,7 +50,7 @@ type node struct {
 
 // newWorld returns a healthy cluster. Node 2 started first and is the master.
 func newWorld(t *testing.T, n int, adjust func(*conf.QuorumDisk)) *world {
-	w := &world{t: t, now: time.Hour}
+	w := &world{t: t, now: time.Hour, disk: Contents{Identity: "original"}}
 	set := Settings{Cluster: "c", NodeVotes: map[cluster.NodeID]int{}, QuorumDisk: conf.QuorumDisk{Interval: time.Second, Timeout: 4 * time.Second,
 		TKOUp: 2, UpgradeWait: 2, MasterWait: 3, VoteTimeout: token, SyncTimeout: token, MinScore: 1}}
 	if adjust != nil {
@@ -76,7 +80,10 @@ func (w *world) node(id cluster.NodeID) *node { return w.nodes[id-1] }
 
 func (w *world) restart(id cluster.NodeID) {
 	n := w.node(id)
+	paired := n.Paired()
 	n.Election, n.phase, n.due = NewElection(n.set, w.now, n.installed), 0, 0
+	n.SetPaired(paired)
+	n.SetGuard(guard)
 	n.SetScore(w.now, passing)
 }
 
@@ -92,6 +99,8 @@ func (w *world) step(n *node) {
 		n.SetRing(w.now, n.installed)
 		n.due = 0
 	}
+	disk := cmp.Or(n.copied, &w.disk)
+	n.guarded = n.GuardedUntil(w.now, n.guarded)
 	verdict := n.Decide(w.now)
 	if verdict != Undecided {
 		n.cast, n.polled, n.polledRing = verdict == Vote, w.now, n.ring
@@ -105,13 +114,24 @@ func (w *world) step(n *node) {
 		n.phase = 0
 	case n.phase == 1:
 		if n.phase++; n.cycle.Wrote != nil {
-			w.disk.Blocks[n.set.Local], w.disk.Corrupt[n.set.Local] = *n.cycle.Wrote, nil
+			disk.Blocks[n.set.Local], disk.Corrupt[n.set.Local] = *n.cycle.Wrote, nil
 		}
 	case n.phase == 2:
-		n.cycle.Read, n.phase = w.disk, 3
+		n.cycle.Read, n.phase = *disk, 3
 	default:
 		n.cycle.End, n.phase = w.now, 0
 		w.evicted |= n.Complete(n.cycle)
+		n.StillVoting(w.voters())
+		w.checkEnded(n)
+	}
+}
+
+// checkEnded fails if a node counts another as ended whose watchdog need not have acted yet.
+func (w *world) checkEnded(n *node) {
+	for _, id := range n.Ended().IDs() {
+		if other := w.node(id); n.lastRead < max(other.guarded, other.inRing)+guard.DeviceTimeout && n.ring == n.installed {
+			w.t.Fatalf("at %v, node %d counts node %d as ended too early", w.now, n.set.Local, id)
+		}
 	}
 }
 
@@ -128,6 +148,9 @@ func (w *world) voters() (s Set) {
 func (w *world) run(d time.Duration) {
 	for end := w.now + d; w.now < end; w.now += tick {
 		for _, n := range w.nodes {
+			if n.installed.Members == n.nodes && w.node(1).installed == w.node(2).installed {
+				n.inRing = w.now + guard.RingLease
+			}
 			if !n.frozen {
 				w.step(n)
 			}
