@@ -65,6 +65,8 @@ type Election struct {
 	peers [Slots + 1]peer
 	log   []string
 
+	clusterSum uint32 // see Extension.Cluster
+
 	ring      Ring
 	ringSince time.Duration
 	turnSince time.Duration // start of the current contest for the votes: ringSince, or the end of a later disk stall
@@ -105,6 +107,7 @@ type Election struct {
 // NewElection returns the state of a node that has not read the disk yet.
 func NewElection(set Settings, now time.Duration, ring Ring) *Election {
 	e := &Election{set: set, ring: ring, ringSince: now, turnSince: now, decided: now, reason: initializing}
+	e.clusterSum = crc32.ChecksumIEEE([]byte(set.Cluster))
 	for id := range set.NodeVotes {
 		e.nodes |= SetOf(id)
 	}
@@ -178,8 +181,6 @@ func (e *Election) RaiseEpochStamp(stamp cluster.EpochStamp) {
 // EpochStamp returns the latest stamp that this node has read from the disk or received through RaiseEpochStamp.
 func (e *Election) EpochStamp() cluster.EpochStamp { return e.epochStamp }
 
-func (e *Election) clusterSum() uint32 { return crc32.ChecksumIEEE([]byte(e.set.Cluster)) }
-
 // NextBlock returns the block for the next cycle, or nil until the disk has been read.
 func (e *Election) NextBlock() *Block {
 	if !e.started {
@@ -191,7 +192,7 @@ func (e *Election) NextBlock() *Block {
 	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation,
 		Score: uint16(e.score.Points), MaxScore: uint16(e.set.MaxScore()),
 		Extension: Extension{Format: extensionFormat, Claim: e.claim, Holding: e.holding, Failing: e.score.Known && e.score.Latest < e.set.MinScore,
-			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), EpochStamp: e.epochStamp,
+			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum, EpochStamp: e.epochStamp,
 			Terms: Terms{Lease: e.offered, ClaimBeat: e.claimBeat, Guard: e.guard, Standing: e.standing}}}
 }
 

@@ -24,7 +24,10 @@ type peer struct {
 func (e *Election) observe(c Cycle) (down Set) {
 	first := e.noticeCopy(c.Read.Identity) || !e.started
 	for id := cluster.NodeID(1); id <= Slots; id++ {
-		p, b, err := &e.peers[id], c.Read.Blocks[id], c.Read.Corrupt[id]
+		p, b, err := &e.peers[id], &c.Read.Blocks[id], c.Read.Corrupt[id]
+		if unused := !e.nodes.Has(id) && b.Format == 0; unused {
+			continue
+		}
 		if err != nil && !p.corrupt && e.nodes.Has(id) {
 			e.logf("The block of node %d is corrupt and counts as a missed heartbeat: %v", id, err)
 			// A corrupt block may hide that node's claim to the disk's votes. Assume such a claim for longer if
@@ -36,7 +39,7 @@ func (e *Election) observe(c Cycle) (down Set) {
 			}
 		}
 		p.corrupt = err != nil
-		if !p.corrupt && b.Cluster == e.clusterSum() {
+		if !p.corrupt && b.Cluster == e.clusterSum {
 			if b.Ring == e.ring {
 				e.ahead &^= SetOf(id)
 			} else if e.started && b.Epoch > e.epochStamp.Epoch && !b.Ring.Members.Has(e.set.Local) {
@@ -48,15 +51,15 @@ func (e *Election) observe(c Cycle) (down Set) {
 		case first:
 			p.changed, p.claimed, p.silent, p.off = c.End, c.End, 0, false
 			if !p.corrupt {
-				p.Block = b
+				p.Block = *b
 			}
-		case !p.corrupt && b != p.Block:
-			e.logChange(p.Block, b)
+		case !p.corrupt && *b != p.Block:
+			e.logChange(p.Block, *b)
 			if b.ClaimBeat != p.ClaimBeat || b.Lease != p.Lease || b.Guard != p.Guard {
 				p.claimed = c.End
 			}
-			*p = peer{Block: b, changed: c.End, claimed: p.claimed, beats: p.beats + 1}
-			if b.Cluster == e.clusterSum() {
+			*p = peer{Block: *b, changed: c.End, claimed: p.claimed, beats: p.beats + 1}
+			if b.Cluster == e.clusterSum {
 				e.sawHeartbeat(SetOf(id))
 			}
 		default:
@@ -88,8 +91,8 @@ func (e *Election) logChange(old, b Block) {
 
 // where returns the configured nodes that match.
 func (e *Election) where(match func(*peer) bool) (s Set) {
-	for _, id := range e.nodes.IDs() {
-		if match(&e.peers[id]) {
+	for id := cluster.NodeID(1); e.nodes>>(id-1) != 0; id++ {
+		if e.nodes.Has(id) && match(&e.peers[id]) {
 			s |= SetOf(id)
 		}
 	}

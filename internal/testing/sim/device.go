@@ -62,6 +62,9 @@ func NewDevice(seed uint64) *Schedule {
 
 // grantVote reports whether the device votes for a ring that needs it.
 func (s *Sim) grantVote(r *ring) bool {
+	if s.set.hasWitness() {
+		return s.witnessVotes(r)
+	}
 	d := &s.quorumDevice
 	taken := d.holder != nil && d.holder != r && !d.holder.torn && d.holder.quorate && d.holder.hosts[0].ring == d.holder
 	switch {
@@ -101,7 +104,9 @@ func (s *Sim) pollDevice() {
 
 func (s *Sim) recount() {
 	for _, h := range s.hosts {
-		if h.corosync {
+		if e := h.witness.election; e != nil && h.proc != nil {
+			e.RaiseEpochStamp(h.disk.record.EpochStamp()) // as every request of cmand does
+		} else if h.corosync && !s.set.hasWitness() {
 			_ = h.StoreEpoch(context.Background(), h.disk.record.EpochStamp()) // as every heartbeat does
 		}
 		s.reportDevice(h)
@@ -119,19 +124,32 @@ var errDeviceLost = errors.New("the quorum disk is not responding")
 
 // Epoch implements daemon.EpochStore.
 func (h *host) Epoch(context.Context) (cluster.EpochStamp, error) {
-	if h.s.quorumDevice.mode == "lost" {
-		return cluster.EpochStamp{}, errDeviceLost
-	}
 	d := &h.s.quorumDevice
+	stamp, err := d.epochStamp, error(nil)
+	switch {
+	case h.s.set.hasWitness():
+		if stamp, err = h.syncWitness(cluster.EpochStamp{}); err == nil && !h.castsVote() {
+			err = errNoVote
+		}
+	case d.mode == "lost":
+		err = errDeviceLost
+	}
+	if err != nil {
+		return cluster.EpochStamp{}, err
+	}
 	forming := h.proc != nil && h.proc.core.Manager() != nil && !h.proc.core.Manager().Quorate
-	if forming && d.epochStamp.Epoch > h.disk.record.Latest() {
+	if forming && stamp.Epoch > h.disk.record.Latest() {
 		d.strayAt = h.s.now
 	}
-	return d.epochStamp, nil
+	return stamp, nil
 }
 
 // StoreEpoch implements daemon.EpochStore.
 func (h *host) StoreEpoch(_ context.Context, stamp cluster.EpochStamp) error {
+	if h.s.set.hasWitness() {
+		_, err := h.syncWitness(stamp)
+		return err
+	}
 	d := &h.s.quorumDevice
 	if d.mode == "lost" {
 		return errDeviceLost

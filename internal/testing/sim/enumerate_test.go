@@ -41,10 +41,13 @@ type bound struct {
 func (b bound) roots(seed uint64) (roots []sequence) {
 	kinds := []settings{{}, {device: quorumDevices[0]}, {device: quorumDevices[1]}}
 	if b.nodes == 2 {
-		kinds = append(kinds, settings{twoNode: true}, settings{twoNode: true, waits: true})
+		kinds = append(kinds, settings{twoNode: true}, settings{twoNode: true, waits: true}, settings{device: witnessDevices[0]})
 	}
 	for _, set := range kinds {
 		set.version, set.quick, set.fencing, set.limits = 1, true, []string{"power"}, ` inquorate_timeout="20"`
+		if set.hasWitness() {
+			set.fencing = []string{"power", "watchdog"}
+		}
 		set.services = []service{{name: "a", autostart: true}}
 		for i := range b.nodes {
 			set.nodes = set.nodes.With(cluster.NodeID(i + 1))
@@ -153,6 +156,11 @@ func (s *Sim) possibleMoves() (moves []Command) {
 		add(h.proc == nil, "up", node)
 		add(h.How("store", "") == simhost.Works, "fails", "store", node, "cleanly")
 		sameAsOther := len(s.hosts) == 2 && h.ID == 2 // two nodes have only one link
+		if s.set.hasWitness() {
+			add(h.how("power") == simhost.Works, "agent", "fails", "power", node)
+			add(h.witness.stalledUntil <= s.now, "witness", "stalls", node, strconv.Itoa(2*longGap))
+			add(h.witness.file == s.witness, "witness", "copied", node)
+		}
 		add(h.group == 0 && inside > 1 && !sameAsOther, "cut", node)
 	}
 	add(inside < len(s.hosts), "heal")

@@ -50,6 +50,8 @@ func (set settings) quorumKind() string {
 		return "two_node"
 	case set.device == "":
 		return "majority"
+	case set.hasWitness():
+		return "witness"
 	case set.device == quorumDevices[0]:
 		return "quorum disk"
 	}
@@ -78,9 +80,8 @@ func (q startsByQuorum) print(w io.Writer) {
 // checkEnforced fails if the exemptions cover too many starts. With two_node there is no minimum,
 // because every split and every lone quorum can lose a record.
 func (q startsByQuorum) checkEnforced(t *testing.T) {
-	const least = 90
-	for _, kind := range []string{"majority", "quorum disk", "arbiter"} {
-		if c := q[kind]; c.percent() < least {
+	for kind, least := range map[string]int{"majority": 90, "quorum disk": 90, "arbiter": 90, "witness": 95} {
+		if c := q[kind]; c.percent() < float64(least) {
 			t.Errorf("%s: I13 is enforced for %d of %d starts; want at least %d%%", kind, c.enforced, c.all, least)
 		}
 	}

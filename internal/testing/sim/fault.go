@@ -45,6 +45,8 @@ func (s *Sim) do(c scenario.Command) {
 	case "vote":
 		s.quorumDevice.mode, s.quorumDevice.delay = o.args[0], int64(o.number)
 		s.recount()
+	case "witness":
+		s.faultWitness(o)
 	case "planned":
 		s.planned.promised = true
 	case "runs":

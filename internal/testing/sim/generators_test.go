@@ -19,7 +19,7 @@ type scheduleGenerator struct {
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "random", schedule: New, share: 20},
+	{name: "random", schedule: New, share: 14},
 	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},
@@ -32,6 +32,10 @@ var generators = []scheduleGenerator{
 	{name: "maintenance", schedule: NewMaintenance, share: 9},
 	{name: "outages", schedule: newOutage, share: 7},
 	{name: "device", schedule: NewDevice, share: 7},
+	{name: "witness", schedule: NewWitness, share: 6, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`the witness shows that node . runs nothing`),
+		regexp.MustCompile(`kills .: its leases have expired`),
+	}},
 	{name: "histories", schedule: NewHistory, share: 7},
 	{name: "unmanaged", schedule: NewUnmanaged, share: 2},
 	{name: "planned", schedule: NewPlanned, share: 5},

@@ -113,7 +113,7 @@ func (s *Sim) noteFaults(h *host) {
 	// corosync grants quorum to a minority if expected_votes is too low, and cmand does not accept that.
 	minority := !absent && s.set.expected > 0 && !h.listed.conf.HasNodeMajority(h.ring.ids())
 	lacksQuorum := absent || !p.quorate || minority
-	impaired := h.hangs > s.now || h.cut || h.Muted() || h.slow > 0
+	impaired := h.hangs > s.now || h.cut || h.Muted() || h.slow > 0 || h.outlastedLoneLease()
 	fault := impaired || lacksQuorum && !h.hasLeft()
 	for _, o := range s.hosts {
 		met := meeting{o.ID, h.ID, o.Boots}

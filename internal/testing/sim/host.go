@@ -64,6 +64,8 @@ type host struct {
 	aloneSince int64 // without a quorum of its corosync's
 	hangs      int64 // until then its corosync and its cmand get no processor
 
+	witness witnessUser
+
 	absence
 	patching
 }
@@ -193,6 +195,7 @@ func (h *host) wipe(conf string) {
 	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.StoredClaim{}
 	h.disk.intent = local.SavedIntent{}
 	clear(h.disk.vmRecords)
+	h.witness.paired = ""
 }
 
 // newWorld is what runs on the hosts, with all that it tells the checks.

@@ -196,6 +196,9 @@ func (s *Sim) form() {
 			last = max(last, h.ringSeq)
 		}
 		r := &ring{id: cluster.RingID{Node: hosts[0].ID, Seq: last + 4}, hosts: hosts, formedAt: s.now}
+		if s.awaitsVerdict(hosts, r.id) {
+			continue
+		}
 		had := map[*host][]*entry{} // of all, before any takes the next message
 		for _, h := range hosts {
 			had[h] = s.recovered(h, hosts)

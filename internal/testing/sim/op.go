@@ -78,6 +78,9 @@ func (p *process) begin(t *local.Task) {
 		if d = between(h.rng, 500, 5000); s.device(a) == "watchdog" {
 			d = max(d, a.SelfFence.Milliseconds())
 		}
+		if a.Witness {
+			s.after(witnessTick, func() { o.awaitWitness(a) })
+		}
 	case rgmanager.Evict:
 		s.checkEviction(p, a)
 		d = between(h.rng, 1, 50)
@@ -95,6 +98,22 @@ func (p *process) begin(t *local.Task) {
 		d = between(h.rng, 1, 50)
 	}
 	s.after(d, o.effect)
+}
+
+// awaitWitness ends a fence method once the witness shows that the victim's watchdog has acted.
+func (o *op) awaitWitness(a rgmanager.Fence) {
+	switch h := o.p.h; {
+	case o.taken:
+	case o.p.stalledUntil <= h.s.now && h.witnessEnded(a.Victim):
+		h.s.trace(h.ID, "the witness shows that node %d runs nothing", a.Victim)
+		if victim := h.s.host(a.Victim); len(victim.Runs) > 0 {
+			h.s.fail("I2", "node %d counts as fenced by its watchdog, and runs %v", a.Victim, victim.Names())
+		}
+		o.taken, o.at, a.Split = true, h.s.now, false
+		o.ended(a.Witnessed())
+	default:
+		h.s.after(witnessTick, func() { o.awaitWitness(a) })
+	}
 }
 
 // writes is how long something takes that writes to the disk.

@@ -54,7 +54,7 @@ func (s *Sim) split() {
 		return len(h.Runs)
 	}
 	winner, loser := s.hosts[0], s.hosts[1]
-	if weight(loser) > weight(winner) {
+	if weight(loser) > weight(winner) || s.set.hasWitness() && weight(loser) == weight(winner) && loser.isMaster() {
 		winner, loser = loser, winner
 	}
 	s.trace(winner.ID, "must win the split, by %d to %d", weight(winner), weight(loser))
@@ -72,6 +72,7 @@ func (s *Sim) split() {
 				s.fail("I8", "node %d should win the split, but is fenced %d ms after it began to fence", winner.ID, fencedFor)
 			}
 		case loser.proc != loserProc:
+		case s.set.hasWitness() && len(loser.Runs) == 0 && winnerProc.core.Manager().KnownDown(loser.ID): // by its watchdog
 		case s.now > deadline:
 			s.fail("I8", "node %d has not fenced node %d", winner.ID, loser.ID)
 		default:

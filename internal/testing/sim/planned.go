@@ -123,6 +123,10 @@ func (p *process) leaveSlowly() {
 // reportDevice tells a cmand whether it can reach the quorum device.
 func (s *Sim) reportDevice(h *host) {
 	if p := h.proc; p != nil {
-		p.core.SetDevice(s.time(), &cluster.QuorumDevice{Voting: s.quorumDevice.mode != "lost"})
+		voting := s.quorumDevice.mode != "lost"
+		if s.set.hasWitness() {
+			voting = h.castsVote()
+		}
+		p.core.SetDevice(s.time(), &cluster.QuorumDevice{Voting: voting})
 	}
 }

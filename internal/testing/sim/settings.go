@@ -18,7 +18,7 @@ type settings struct {
 	nodes    cluster.NodeIDs
 	twoNode  bool
 	waits    bool     // with two_node: stale_state="wait"
-	device   string   // one of quorumDevices; empty: none
+	device   string   // one of quorumDevices and witnessDevices; empty: none
 	weighted bool     // node 1 has two votes
 	expected int      // <cman expected_votes>; 0: not given
 	delay    int      // post_fail_delay, seconds
@@ -201,7 +201,7 @@ func readSettings(text string) (settings, error) {
 			set.agents += svc.Name
 		}
 	}
-	for _, device := range quorumDevices {
+	for _, device := range slices.Concat(quorumDevices, witnessDevices) {
 		if strings.Contains(text, device) {
 			set.device = device
 		}

@@ -20,8 +20,8 @@ var (
 	largeBounds = []bound{
 		{name: "two", nodes: 2, moves: 3, gaps: bothGaps},
 		{name: "three", nodes: 3, moves: 2, gaps: bothGaps},
-		{name: "four-moves", nodes: 2, moves: 4, gaps: []int64{longGap}, quorums: []string{"quorum disk", "arbiter"}},
-		{name: "crash-two", nodes: 2, moves: 2, gaps: []int64{shortGap}, crashes: 2, quorums: []string{"quorum disk", "arbiter", "two_node wait"}},
+		{name: "four-moves", nodes: 2, moves: 4, gaps: []int64{longGap}, quorums: []string{"quorum disk", "arbiter", "witness"}},
+		{name: "crash-two", nodes: 2, moves: 2, gaps: []int64{shortGap}, crashes: 2, quorums: []string{"quorum disk", "arbiter", "two_node wait", "witness"}},
 		{name: "crash-plain", nodes: 2, moves: 1, gaps: []int64{shortGap}, crashes: 1, quorums: []string{"majority", "two_node"}},
 		{name: "crash-three", nodes: 3, moves: 1, gaps: []int64{shortGap}, crashes: 1},
 	}

@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
+	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -38,7 +39,9 @@ type Sim struct {
 	endsWhenWhole bool       // the command `brief`: the run ends as soon as all is whole and runs after healing
 	predicting    bool       // the command that is being played is predicted first
 
-	quorumDevice quorumDevice
+	quorumDevice    quorumDevice
+	witness         *qdisk.Contents // the original
+	awaitingVerdict bool            // a ring waits for qdiskd, and the next attempt is scheduled
 
 	acknowledgedTPM map[string]int   // by VM: the TPM in the newest record that all members stored
 	lastRan         map[string]*host // by VM
@@ -122,7 +125,7 @@ func build(set settings, seed uint64) *Sim {
 	for _, id := range set.nodes {
 		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]simhost.Outcome{}, outages: map[string]outage{}}
 		h.hooksEnd = map[int64]int64{}
-		h.dog = h.rng.IntN(2) == 0
+		h.dog = h.rng.IntN(2) == 0 || set.hasWitness() // ccs --setup provides one
 		if h.rng.IntN(4) == 0 {
 			h.skew = pick(h.rng, skews...)
 		}
@@ -160,6 +163,9 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 	s.after(1000, s.endDisturbances)
 	s.after(1000, s.sampleFaults)
 	s.after(tpmInterval, s.writeTPMs)
+	if s.set.hasWitness() {
+		s.startWitness()
+	}
 	if s.set.device != "" {
 		s.pollDevice()
 	}

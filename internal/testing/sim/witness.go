@@ -1,0 +1,314 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
+)
+
+// witnessDevices are the values of settings.device that give a pair a witness: the default, and the fast setting.
+// Unlike the other devices, a witness runs the real election.
+var witnessDevices = []string{
+	`<quorumd device="/witness" witness="1"/>`,
+	`<cman quorum_dev_poll="1000"/><quorumd device="/witness" witness="1"/>`,
+}
+
+// witnessTick is the heartbeat interval for the simulation's token, in milliseconds.
+const witnessTick = 100
+
+func (set settings) hasWitness() bool { return slices.Contains(witnessDevices, set.device) }
+
+// witnessUser is a host's qdiskd, and the leases that its watchdog process enforces.
+type witnessUser struct {
+	file         *qdisk.Contents // what the witness's path leads to
+	stalledSince int64
+	stalledUntil int64 // the file does not answer until then
+	unplugged    bool  // while it is cut off, the host can tell that its own link has failed
+	paired       string
+
+	election *qdisk.Election // nil while corosync does not run
+	cycle    *qdisk.Cycle    // the heartbeat in flight
+	rank     cluster.SplitRank
+	proposed qdisk.Ring // the ring that qdiskd knows, which corosync may still be forming
+	verdict  qdisk.Verdict
+	casts    bool
+	polledIn qdisk.Ring
+	polledAt int64
+	aloneAt  int64 // since when it casts the vote in a ring of its own; 0 if it does not
+
+	leases leases
+}
+
+// leases is watchdog.Leases. It lasts for one boot.
+type leases struct {
+	boot          int
+	witness, ring time.Duration
+	guard         qdisk.Guard
+}
+
+// uptime is the boot clock of all hosts. It is never 0.
+func (s *Sim) uptime() time.Duration { return time.Hour + time.Duration(s.now)*time.Millisecond }
+
+// startWitness gives all hosts the same empty witness.
+func (s *Sim) startWitness() {
+	s.witness = &qdisk.Contents{Identity: "original"}
+	for _, h := range s.hosts {
+		h.witness.file = s.witness
+	}
+	s.tickWitness()
+}
+
+func (s *Sim) tickWitness() {
+	for _, h := range s.hosts {
+		if w := &h.witness; s.faultsOff {
+			w.file, w.stalledUntil = s.witness, min(w.stalledUntil, s.now)
+		}
+		before := h.castsVote()
+		h.runQdiskd()
+		if h.castsVote() != before {
+			s.trace(h.ID, "casts the witness's vote: %v", !before)
+			s.reportDevice(h)
+		}
+		h.recount()
+		h.checkLoneLease()
+		h.enforceLeases()
+	}
+	s.after(witnessTick, s.tickWitness)
+}
+
+// faultWitness plays the command `witness stalls MS`, `witness copied` or `witness unplugged` for some hosts.
+func (s *Sim) faultWitness(o order) {
+	var copied qdisk.Contents
+	for _, h := range o.nodes {
+		switch w := &h.witness; o.args[0] {
+		case "stalls":
+			if w.stalledUntil <= s.now {
+				w.stalledSince = s.now
+			}
+			w.stalledUntil = s.now + int64(o.number)
+		case "copied":
+			copied, w.file = *w.file, &copied
+			copied.Identity = "copy at " + s.uptime().String()
+		case "unplugged":
+			w.unplugged = true
+		}
+	}
+}
+
+// runQdiskd is one pass of qdiskd's event loop, which blocks while corosync hangs.
+func (h *host) runQdiskd() {
+	s, w := h.s, &h.witness
+	if w.leases.boot != h.Boots {
+		w.leases, w.election = leases{boot: h.Boots}, nil
+	}
+	if !h.corosync && w.election != nil {
+		h.logOut()
+	}
+	if w.election == nil || h.hangs > s.now {
+		return
+	}
+	if p := h.proc; p != nil && p.stalledUntil <= s.now && p.core.Manager() != nil {
+		if m := p.core.Manager(); m.Outdated() {
+			w.election.Outdated(s.uptime())
+		} else if m.Quorate {
+			w.rank = m.SplitRank(h.ID)
+		}
+		h.askPower()
+	}
+	h.castVote()
+	h.beatWitness()
+}
+
+// askPower is cmand's query of the fence device of a node whose claim is silent.
+func (h *host) askPower() {
+	claim := h.witness.election.Awaited()
+	if o := h.s.host(claim.Node); o != nil && !o.powered && o.how("power") == "" {
+		h.witness.election.PoweredOff(claim)
+	}
+}
+
+func (h *host) castVote() {
+	s, w := h.s, &h.witness
+	standing := qdisk.Standing{SplitRank: w.rank}
+	if w.unplugged && h.group != 0 {
+		standing.NetworkFaults = 1
+	}
+	w.election.SetStanding(standing)
+	w.election.SetGuard(w.leases.guard)
+	w.leases.witness, w.paired = w.election.GuardedUntil(s.uptime(), w.leases.witness), w.election.Paired()
+	if w.verdict = w.election.Decide(s.uptime()); w.verdict != qdisk.Undecided {
+		w.casts, w.polledIn, w.polledAt = w.verdict == qdisk.Vote, w.proposed, s.now
+	}
+	for _, line := range w.election.TakeLog() {
+		s.trace(h.ID, "qdiskd: %s", line)
+	}
+}
+
+// beatWitness begins a heartbeat unless one is in flight, and completes it unless the witness stalls.
+func (h *host) beatWitness() bool {
+	s, w := h.s, &h.witness
+	if w.cycle == nil {
+		w.cycle = &qdisk.Cycle{Start: s.uptime(), Wrote: w.election.NextBlock()}
+	}
+	if w.stalledUntil > s.now {
+		return false
+	}
+	if w.cycle.Wrote != nil {
+		w.file.Blocks[h.ID] = *w.cycle.Wrote
+	}
+	w.cycle.End, w.cycle.Read = s.uptime(), *w.file
+	w.election.Complete(*w.cycle)
+	w.cycle = nil
+	h.castVote()
+	return true
+}
+
+// logOut ends qdiskd. On a host that still has power, it clears its claim.
+func (h *host) logOut() {
+	w := &h.witness
+	w.election.Withdraw("qdiskd has stopped")
+	if own := w.election.NextBlock(); h.powered && own != nil && w.stalledUntil <= h.s.now {
+		own.State = qdisk.None
+		w.file.Blocks[h.ID] = *own
+	}
+	w.election, w.cycle, w.casts = nil, nil, false
+}
+
+// castsVote reports whether corosync on the host counts the witness's vote.
+func (h *host) castsVote() bool {
+	w := &h.witness
+	return w.election != nil && w.casts && h.s.now-w.polledAt <= h.listed.conf.QuorumDisk.VoteTimeout.Milliseconds()
+}
+
+// awaitsVerdict tells qdiskd on some hosts that they are forming a ring. It reports whether corosync must wait.
+func (s *Sim) awaitsVerdict(hosts []*host, id cluster.RingID) (waits bool) {
+	if !s.set.hasWitness() {
+		return false
+	}
+	next := qdisk.Ring{Leader: uint32(id.Node), Seq: id.Seq, Members: qdisk.SetOf((&ring{hosts: hosts}).ids()...)}
+	for _, h := range hosts {
+		w := &h.witness
+		if h.runQdiskd(); w.election == nil { // cmand starts it after it has joined
+			set := qdisk.SettingsOf(h.listed.conf, h.ID)
+			set.Incarnation = uint64(h.Boots)
+			w.election, w.cycle, w.casts, w.rank = qdisk.NewElection(set, s.uptime(), next), nil, false, cluster.SplitRank{}
+			w.election.SetScore(s.uptime(), qdisk.Score{Known: true, Points: 1, Latest: 1})
+			w.election.SetPaired(w.paired)
+			w.proposed = next
+			continue
+		}
+		w.election.SetRing(s.uptime(), next)
+		w.proposed = next
+		h.castVote()
+		waits = waits || w.verdict == qdisk.Undecided
+	}
+	if waits && !s.awaitingVerdict {
+		s.awaitingVerdict = true
+		s.after(witnessTick, func() {
+			if s.awaitingVerdict = false; !s.reform && s.openUntil <= s.now {
+				s.form()
+			}
+		})
+	}
+	return waits
+}
+
+// witnessVotes reports whether a member of a ring casts the vote. Two rings must never both have it.
+func (s *Sim) witnessVotes(r *ring) bool {
+	for _, h := range r.hosts {
+		if !h.castsVote() {
+			continue
+		}
+		for _, o := range s.hosts {
+			if o != h && o.castsVote() && !o.witness.polledIn.Members.Has(h.ID) && !h.witness.polledIn.Members.Has(o.ID) {
+				s.fail("I8", "nodes %d and %d both cast the witness's vote in a split", h.ID, o.ID)
+			}
+		}
+		return true
+	}
+	return false
+}
+
+var errNoVote = errors.New("this node does not cast the witness's vote")
+
+// syncWitness is a request to qdiskd that waits for a heartbeat.
+func (h *host) syncWitness(stamp cluster.EpochStamp) (cluster.EpochStamp, error) {
+	w := &h.witness
+	if w.election == nil || !h.corosync || h.hangs > h.s.now {
+		return cluster.EpochStamp{}, errDeviceLost
+	}
+	w.election.RaiseEpochStamp(stamp)
+	if !h.beatWitness() || !h.beatWitness() { // the first may have begun earlier, or may only read
+		return cluster.EpochStamp{}, errDeviceLost
+	}
+	return w.election.EpochStamp(), nil
+}
+
+// witnessEnded reports whether a host's qdiskd can show that the victim's watchdog has acted.
+func (h *host) witnessEnded(victim cluster.NodeID) bool {
+	e := h.witness.election
+	return e != nil && h.corosync && h.hangs <= h.s.now && e.Ended().Has(victim)
+}
+
+// enforceLeases is the watchdog process. It kills as late as its promise allows, if the VMs are stuck.
+func (h *host) enforceLeases() {
+	s, l := h.s, &h.witness.leases
+	if !h.powered {
+		return
+	}
+	c := s.settings(h.disk.conf).conf
+	if r := h.ring; r != nil && !r.torn && len(r.hosts) == 2 {
+		l.ring = s.uptime() + c.QuorumDisk.RingLease
+	}
+	lapsed := s.uptime() - max(l.witness, l.ring)
+	switch {
+	case !h.dog || h.disarmed || h.hasLeft():
+		l.guard = qdisk.Guard{}
+	case lapsed < 0:
+		l.guard = qdisk.Guard{RingLease: c.QuorumDisk.RingLease, DeviceTimeout: c.WatchdogTimeout}
+	case l.guard == qdisk.Guard{} || len(h.Runs) == 0:
+	case lapsed >= l.guard.DeviceTimeout:
+		s.trace(h.ID, "resets itself: its leases have expired")
+		h.off()
+		s.after(between(h.rng, 5000, 40000), h.boot)
+	case h.stuckUntil <= s.now:
+		for _, name := range slices.DeleteFunc(h.Names(), func(name string) bool { return !isVM(name) }) {
+			s.trace(h.ID, "kills %s: its leases have expired", vmOf(name))
+			s.checkDestroyed(h, name, "its leases have expired")
+			s.checkHarm(h, name, "its leases have expired")
+			h.vanish(name, "crashed")
+		}
+	}
+}
+
+// checkLoneLease fails if a lone node loses the vote during a restart of the storage (I20).
+func (h *host) checkLoneLease() {
+	s, w := h.s, &h.witness
+	alone := h.ring != nil && !h.ring.torn && len(h.ring.hosts) == 1 && h.hangs <= s.now
+	withinRestart := w.stalledUntil > s.now && s.now-w.stalledSince <= timing.StorageRestart.Milliseconds()
+	hadLease := w.aloneAt != 0 && w.aloneAt+5*witnessTick < w.stalledSince
+	switch {
+	case alone && h.castsVote():
+		if w.aloneAt == 0 {
+			w.aloneAt = s.now
+		}
+	case alone && withinRestart && hadLease && !strings.Contains(w.election.Status().Problem, "newer state"):
+		s.fail("I20", "node %d runs alone, and loses its vote %d ms into a stall of the witness", h.ID, s.now-w.stalledSince)
+	default:
+		w.aloneAt = 0
+	}
+}
+
+// isMaster reports whether a host's block on the witness has the state Master.
+func (h *host) isMaster() bool { return h.witness.file.Blocks[h.ID].State == qdisk.Master }
+
+// outlastedLoneLease reports whether a lone node's witness has stalled for longer than a restart of the storage.
+func (h *host) outlastedLoneLease() bool {
+	w, alone := &h.witness, h.ring != nil && len(h.ring.hosts) == 1
+	return alone && w.stalledUntil > h.s.now && h.s.now-w.stalledSince > timing.StorageRestart.Milliseconds()
+}
