@@ -40,6 +40,14 @@ func rebootHint(st cluster.Status) string {
 	return ""
 }
 
+// deviceHint says why the quorum device does not vote on this node, or returns "".
+func deviceHint(st cluster.Status) string {
+	if d := st.Device; d != nil && !d.Voting && d.Problem != "" {
+		return "The " + d.Title() + " does not vote: " + strings.TrimSuffix(d.Problem, ".") + ".\n"
+	}
+	return ""
+}
+
 // fencingHint explains why the services of a quorate cluster wait for fencing, or returns "".
 func fencingHint(st cluster.Status) string {
 	override := ""

@@ -54,3 +54,13 @@ func TestHintOffersNoAcknowledgementForARunningNode(t *testing.T) {
 		t.Errorf("hint = %q; want the cause without the remedy", got)
 	}
 }
+
+func TestDeviceWithoutAVoteIsExplained(t *testing.T) {
+	st := cluster.Status{Device: &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Problem: "node 1 had the vote and is silent"}}
+	if got := deviceHint(st); got != "The quorum disk does not vote: node 1 had the vote and is silent.\n" {
+		t.Errorf("hint = %q", got)
+	}
+	if st.Device.Voting = true; deviceHint(st) != "" {
+		t.Errorf("hint = %q for a device that votes", deviceHint(st))
+	}
+}

@@ -86,7 +86,7 @@ func (c *command) round(st cluster.Status, opts options, clear string) int {
 			fmt.Fprintf(c.stderr, "Warning: %s\n", alarm)
 		}
 	}
-	if hint := cmp.Or(fencingHint(st), incidentHint(st, opts)) + placementHint(st) + rebootHint(st); hint != "" && !opts.xml && !opts.json {
+	if hint := cmp.Or(fencingHint(st), incidentHint(st, opts), deviceHint(st)) + placementHint(st) + rebootHint(st); hint != "" && !opts.xml && !opts.json {
 		if term, err := openTerminal(c.stdout); err == nil && term.is {
 			io.WriteString(c.stderr, hint)
 		}

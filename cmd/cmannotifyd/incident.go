@@ -19,6 +19,7 @@ const incidentDelay = 30 * time.Second
 type incidents struct {
 	mu        sync.Mutex
 	monitored bool
+	quorum    string // as in event
 	open      map[string]*incident // keyed by service name
 }
 
@@ -28,13 +29,17 @@ type incident struct {
 	reported         cluster.IncidentKind // the kind that the last event reported
 }
 
-// observe updates the tracked incidents from a status. Monitoring pauses while the cluster is inquorate or in
-// maintenance mode.
+// observe updates the tracked incidents from a status. Monitoring pauses in maintenance mode, and without quorum
+// unless services wait for newer state.
 func (in *incidents) observe(st cluster.Status, now time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.monitored = st.Quorate && st.Manager.Maintenance != cluster.InMaintenance; !in.monitored {
+	waits := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Incident != nil })
+	if in.monitored = (st.Quorate || waits) && st.Manager.Maintenance != cluster.InMaintenance; !in.monitored {
 		return
+	}
+	if in.quorum = "0"; st.Quorate {
+		in.quorum = "1"
 	}
 	current := map[string]cluster.Incident{}
 	subjects := st.Services
@@ -82,7 +87,7 @@ func (in *incidents) due(now time.Time) (events []event) {
 		}
 		if i.Kind != i.reported {
 			i.reported = i.Kind
-			events = append(events, event{kind: "incident", text: text, quorum: "1",
+			events = append(events, event{kind: "incident", text: text, quorum: in.quorum,
 				environment: map[string]string{"SERVICE": name, "STATE": state, "CAUSE": i.Cause}})
 		}
 	}

@@ -89,3 +89,16 @@ func TestMailSubjectsAndRepeats(t *testing.T) {
 		t.Errorf("subjects %q; want %q", got, want)
 	}
 }
+
+func TestWaitForNewerStateIsReported(t *testing.T) {
+	in, now := incidents{open: map[string]*incident{}}, time.Now()
+	waiting := cluster.Service{Name: "vm:web", Incident: &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: "node2 ran the cluster more recently"}}
+	in.observe(cluster.Status{Services: []cluster.Service{waiting}}, now)
+	if got := in.due(now.Add(incidentDelay)); len(got) != 1 || got[0].quorum != "0" || got[0].environment["CAUSE"] != waiting.Incident.Cause {
+		t.Errorf("events = %+v; want the incident, without quorum", got)
+	}
+	in.observe(cluster.Status{Services: []cluster.Service{{Name: "vm:web"}}}, now)
+	if got := in.due(now.Add(time.Hour)); len(got) != 0 {
+		t.Errorf("events = %+v; want none while quorum is still missing", got)
+	}
+}
