@@ -159,23 +159,14 @@ func (c *command) dropNode(ctx context.Context, l *live, m cluster.Member, done 
 	if err != nil {
 		return err
 	}
-	overridden := !m.Online && l.config.HasWitness()
-	if overridden { // the survivor's quorum must not rest on the witness that the update removes
-		if err := l.client.SetExpected(ctx, 1); err != nil {
-			return fmt.Errorf("cannot lower the expected votes: %w", err)
-		}
-	}
 	if _, err := l.push(ctx, string(next)); err != nil {
-		if overridden {
-			c.warn("the expected votes stay at 1 until %s rejoins; keep it off until you have repeated this command", m.Name)
-		}
 		if !errors.As(err, new(*refused)) { // the update may have been made
 			*done = retirement{}
 		}
 		return err
 	}
 	c.println("Removed %s from cluster.conf.", m.Name)
-	if overridden {
+	if !m.Online { // evacuate has removed the witness of a member
 		c.removeWitness(ctx, l.config, l.shellHost)
 	}
 	return nil

@@ -18,8 +18,8 @@ func (m *Manager) tally(c *conf.Config, nodes cluster.NodeIDs) conf.Tally {
 	return c.Tally(nodes, m.online(), m.ExpectedOverride)
 }
 
-// featureLastNodeDropsDevice lets an update that leaves a single node remove the quorum device together with the
-// absent nodes.
+// featureLastNodeDropsDevice lets an update that leaves a single node remove the witness together with the
+// absent peer.
 const featureLastNodeDropsDevice = 13
 
 // deviceChangeProblem returns why an update cannot add, remove or replace the quorum device, or "" if it
@@ -32,8 +32,8 @@ func (m *Manager) deviceChangeProblem(next *conf.Config) string {
 		return fmt.Sprintf("Cannot replace the quorum %s in one update. Remove it first, and add the quorum %s in a second update.", was, is)
 	}
 	absent := m.nodesWhere(func(n *node) bool { return !n.isMember() })
-	if len(next.Nodes) == 1 && m.protocol >= featureLastNodeDropsDevice {
-		absent = slices.DeleteFunc(absent, func(id cluster.NodeID) bool { return next.NodeByID(id) == nil })
+	if len(next.Nodes) == 1 && m.conf.HasWitness() && m.protocol >= featureLastNodeDropsDevice {
+		return "" // the absent node is removed, and the last one has quorum by itself
 	}
 	if len(absent) > 0 {
 		return fmt.Sprintf("The quorum device can be added, changed or removed only while all nodes are members. Start cmand on %s first.", m.names(absent))
