@@ -17,7 +17,8 @@ const (
 	// probesPerToken makes missedPings probes end before corosync reports a split.
 	probesPerToken = 4
 	missedPings    = 2
-	// recentProbes is the number of probes for which a lost carrier counts. An older loss did not cause the split.
+	// recentProbes is the number of probes for which a lost carrier or target counts. An older loss did not cause
+	// the split.
 	recentProbes = 3 * probesPerToken
 )
 
@@ -46,7 +47,7 @@ func (n *networkEvidence) record(carriers map[string]bool, answered bool) (fault
 	if linkLost {
 		faults++
 	}
-	if n.answered > 0 && n.probes-n.answered >= missedPings {
+	if missed := n.probes - n.answered; n.answered > 0 && missed >= missedPings && missed <= recentProbes {
 		faults++
 	}
 	return faults
