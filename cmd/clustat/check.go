@@ -82,10 +82,18 @@ func checkProblems(st cluster.Status, report cluster.Protection) map[severity][]
 	add(checkWarning, st.Reboot.Open() && st.Reboot.Incident != nil, st.Reboot.Notice())
 	add(checkWarning, st.Manager.Maintenance != "", "maintenance mode suspends recovery")
 	add(checkWarning, st.Manager.Locked, "the cluster is locked")
+	if d := st.Device; d != nil {
+		device := "the " + d.Title() + " " + d.Name
+		add(checkWarning, !d.Voting, strings.TrimSuffix(device+" does not vote: "+d.Problem, ": "))
+		add(checkWarning, d.Voting && d.Problem != "", device+" has a fault: "+d.Problem)
+		for _, name := range st.InactiveOnDisk() {
+			add(checkWarning, true, name+" is not active on "+device)
+		}
+	}
 	for _, m := range st.Members {
-		add(checkWarning, !m.Online && (m.Configured || m.QuorumDevice), m.Name+" is offline")
+		add(checkWarning, !m.Online && m.Configured, m.Name+" is offline")
 		add(checkWarning, m.Online && m.Problem != "", m.Name+" cannot run services: "+m.Problem)
-		add(checkWarning, m.Online && !m.Manager && !m.QuorumDevice && m.Problem == "", "the cmand of "+m.Name+" is not a member")
+		add(checkWarning, m.Online && !m.Manager && m.Problem == "", "the cmand of "+m.Name+" is not a member")
 	}
 	for _, r := range report.Risks {
 		add(checkWarning, true, r.String())

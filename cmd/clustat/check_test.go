@@ -32,6 +32,11 @@ func TestCheck(t *testing.T) {
 			c.st.Members[1].Capacity = &cluster.Capacity{Unmanaged: []cluster.Guest{{Name: name, Running: running}}}
 		}
 	}
+	disk := func(voting bool, problem string, visible ...cluster.NodeID) func(*checked) {
+		return func(c *checked) {
+			c.st.Device = &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: "/w", Voting: voting, Problem: problem, Disk: &cluster.DiskStatus{Visible: visible}}
+		}
+	}
 	line := regexp.MustCompile(`^CLUSTER [A-Z]+ - [^|\n]+ \|( \w+=(\d+|U);;;0;\d+){4}\n$`)
 	for _, tc := range []struct {
 		change func(*checked)
@@ -49,6 +54,10 @@ func TestCheck(t *testing.T) {
 		{func(c *checked) { c.report.RunningDisabled = []string{"vm:b"} }, 1, "WARNING - disabled, but last seen running; enable or disable: vm:b"},
 		{func(c *checked) { c.report.Pinned = []string{"vm:a"} }, 0, "started; allowed on one node only: vm:a |"},
 		{func(c *checked) { c.st.Members[1].Online = false }, 1, "WARNING - n2 is offline"},
+		{disk(true, "", 1, 2), 0, "OK - 2 of 2 nodes online"},
+		{disk(false, "it is a copy", 1), 1, "WARNING - the quorum disk /w does not vote: it is a copy |"},
+		{disk(true, "I/O hangs", 1, 2), 1, "WARNING - the quorum disk /w has a fault: I/O hangs |"},
+		{disk(true, "", 1), 1, "WARNING - n2 is not active on the quorum disk /w |"},
 		{incident(cluster.IncidentImpaired), 2, "CRITICAL - vm:a is impaired"},
 		{func(c *checked) { c.st.Quorate, c.err = false, errors.New("no quorum") }, 2, "CRITICAL - this node has no quorum"},
 		{func(c *checked) { c.err = errors.New("busy") }, 3, "UNKNOWN - no protection report"},

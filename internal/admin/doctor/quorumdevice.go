@@ -29,9 +29,7 @@ func quorumDevice(st cluster.Status, out *notes) {
 			out.warn(command, "heuristic %d of the quorum disk fails; the score is %d, and %d is required", i+1, d.Disk.Score, d.Disk.MinScore)
 		}
 	}
-	for _, m := range st.Members {
-		if d.Voting && m.Online && !m.Local && !d.Disk.Visible.Has(m.ID) {
-			out.warn("mkqdisk -d -L", "%s is a member but is not active on the quorum disk; check its heuristics, and that it uses the same LUN", m.Name)
-		}
+	for _, name := range st.InactiveOnDisk() {
+		out.warn("mkqdisk -d -L", "%s is a member but is not active on the quorum disk; check its heuristics, and that it uses the same LUN", name)
 	}
 }

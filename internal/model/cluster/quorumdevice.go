@@ -55,3 +55,18 @@ type HeuristicStatus struct {
 
 // Title returns "quorum disk" or "quorum arbiter", for use in messages.
 func (d *QuorumDevice) Title() string { return "quorum " + d.Kind }
+
+// InactiveOnDisk names the other members that have no heartbeat or too low a score on a quorum disk that works for
+// this node. Such a member may use a copy of the disk.
+func (st Status) InactiveOnDisk() (names []string) {
+	d := st.Device
+	if d == nil || d.Disk == nil || !d.Voting || d.Disk.Unused {
+		return nil
+	}
+	for _, m := range st.Members {
+		if m.Online && !m.Local && !d.Disk.Visible.Has(m.ID) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
