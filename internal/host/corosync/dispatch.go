@@ -85,9 +85,11 @@ func (c *Corosync) dispatch(wake int32) error {
 		{Fd: wake, Events: wanted},
 	}
 	for {
-		timeout := -1
+		timeout, limit := -1, time.Duration(0)
 		if c.seq.waiting() {
-			timeout = int(c.quorumTimeout().Milliseconds())
+			// qdiskd holds a new membership back while its disk is stalled.
+			limit = c.quorumTimeout() + c.ringConfig().Device.Stall
+			timeout = int(limit.Milliseconds())
 		}
 		n, err := unix.Poll(fds, timeout)
 		switch {
@@ -96,7 +98,7 @@ func (c *Corosync) dispatch(wake int32) error {
 		case err != nil:
 			return &LostError{fmt.Sprintf("cannot wait for corosync: %v", err)}
 		case n == 0:
-			return &LostError{fmt.Sprintf("corosync did not report the quorum state of the new membership within %v", c.quorumTimeout())}
+			return &LostError{fmt.Sprintf("corosync did not report the quorum state of the new membership within %v", limit)}
 		case fds[2].Revents != 0:
 			return nil
 		}
