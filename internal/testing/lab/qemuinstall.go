@@ -72,6 +72,7 @@ esac
 func (h *Host) installQEMUFiles() error {
 	return errors.Join(
 		h.WriteFile("/etc/rc.init", fmt.Sprintf(qemuInit, h.Address(Public), h.Address(Cluster)), 0o755),
+		h.Remove("/usr/sbin/modprobe"), // the stub that protects the kernel of namespace hosts
 		h.WriteFile("/etc/fstab", "", 0o644),
 		h.WriteFile("/etc/lvm/lvmlocal.conf", lvmWithoutUdev, 0o644),
 		h.WriteFile("/usr/sbin/fence_lab", labFenceAgent, 0o755),
