@@ -19,7 +19,7 @@ const incidentDelay = 30 * time.Second
 type incidents struct {
 	mu        sync.Mutex
 	monitored bool
-	quorum    string // as in event
+	quorum    string               // as in event
 	open      map[string]*incident // keyed by service name
 }
 
