@@ -179,7 +179,7 @@ func (p *preflight) awaitVote(ctx context.Context, path string) error {
 	for _, name := range p.names {
 		for problem := "cmand does not answer"; ; {
 			if st, err := p.hosts[name].client.Status(ctx); err == nil && st.Device != nil {
-				if problem = st.Device.Problem; st.Device.Voting && st.Device.Name == path {
+				if problem = st.Device.Problem; st.Device.Voting && problem == "" && st.Device.Name == path {
 					break
 				}
 			}
@@ -269,8 +269,8 @@ func (c *command) changeWitness(ctx context.Context, place string) error {
 		}
 		return err
 	}
-	c.printIf(!changed, "No change.")
-	if changed {
+	c.printIf(!changed && !w.isNew(), "No change.")
+	if changed || w.isNew() {
 		c.announce(w)
 	}
 	c.noteWinner(old, l.config)
@@ -295,7 +295,10 @@ func (p *preflight) planChange(ctx context.Context, l *live, place string) (w wi
 		}
 	}
 	if current != "" && (place == "" || pair.Owner.Names(place, current)) {
-		return witnessPlan{Choice: witness.Choice{Path: current}, kept: true}, nil
+		if pair.Owner.Configured = true; pair.Verify(ctx, current) == nil {
+			return witnessPlan{Choice: witness.Choice{Path: current}, kept: true}, nil
+		}
+		place = current // it is missing or damaged
 	}
 	if w, err = planWitness(ctx, pair, place); err == nil && w.Path == "" && !w.declined {
 		err = fmt.Errorf("%s; run %s", w.missing(), witnessRemedy)

@@ -113,6 +113,13 @@ func TestSetWitness(t *testing.T) {
 	r.wantSteps("update")
 	r.wantShare(path)
 
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	r.want(0, "--setwitness", "The witness is "+path)
+	r.want(1, "--setwitness "+r.share+"/missing/", "cannot use the directory")
+	r.wantShare(path)
+
 	r.want(0, "--setwitness "+r.share+"/moved", "Removed the former witness "+path)
 	r.wantShare(r.share + "/moved")
 	r.want(0, "--setwitness none", "has no witness")

@@ -61,7 +61,11 @@ func CheckPath(path string) error {
 
 // Check proves that a file, directory or block device can hold the witness. It leaves nothing behind.
 func (p Pair) Check(ctx context.Context, path string) (Choice, error) {
-	replies, err := p.onBoth(ctx, Request{Op: Inspect, Path: filepath.Clean(path)})
+	place := filepath.Clean(path)
+	if strings.HasSuffix(path, "/") { // it must be a directory
+		place = filepath.Join(place, p.Owner.fileName())
+	}
+	replies, err := p.onBoth(ctx, Request{Op: Inspect, Path: place})
 	if err != nil {
 		return Choice{}, err
 	}
@@ -170,6 +174,12 @@ func (p Pair) Create(ctx context.Context, c Choice) error {
 		return fmt.Errorf("cannot create the witness %s: %w", c.Path, err)
 	}
 	return nil
+}
+
+// Verify returns an error unless both hosts can read the witness.
+func (p Pair) Verify(ctx context.Context, path string) error {
+	_, err := p.onBoth(ctx, Request{Op: Verify, Path: path})
+	return err
 }
 
 // Remove deletes a witness that Create has made, once no node writes to it.

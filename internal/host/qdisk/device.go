@@ -80,6 +80,17 @@ func inodeOf(f *os.File) (string, error) {
 	return fmt.Sprintf("%x:%d", fs.Type, file.Ino), nil
 }
 
+// Displaced reports whether Path no longer names the open file, and if so, whether it names another one.
+func (d *Device) Displaced() (displaced, replaced bool) {
+	if d.inode == "" {
+		return false, false
+	}
+	named, err := os.Stat(d.Path)
+	open, unknown := d.file.Stat()
+	replaced = err == nil && unknown == nil && !os.SameFile(named, open)
+	return replaced || errors.Is(err, os.ErrNotExist), replaced
+}
+
 // Close releases the device.
 func (d *Device) Close() error { return errors.Join(unix.Munmap(d.buffer), d.file.Close()) }
 

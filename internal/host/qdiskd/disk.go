@@ -16,6 +16,7 @@ const rescanInterval = 5 * time.Second
 // diskAccess writes and reads the quorum disk, one heartbeat at a time, and reopens it after an error.
 type diskAccess struct {
 	label, path string
+	witness     bool
 	device      *qdisk.Device // nil while closed
 	scanner     qdisk.Scanner
 	scanned     time.Time
@@ -25,15 +26,16 @@ type diskAccess struct {
 // heartbeat is the outcome of one write and read of the disk (diskAccess.beat).
 type heartbeat struct {
 	qdisk.Cycle
-	path string
-	err  error
+	path      string
+	displaced bool // the file has been deleted or replaced, and is still in use
+	err       error
 }
 
 func newDiskAccess(q *conf.QuorumDisk) *diskAccess {
 	if q.Label != "" {
 		return &diskAccess{label: q.Label}
 	}
-	return &diskAccess{path: q.Device}
+	return &diskAccess{path: q.Device, witness: q.Witness}
 }
 
 // open finds and opens the disk. It rejects a device without the right header, because heartbeats would
@@ -75,9 +77,26 @@ func (a *diskAccess) beat(own *qdisk.Block) heartbeat {
 	h := heartbeat{Cycle: qdisk.Cycle{Start: watchdog.Uptime(), Wrote: own}}
 	if h.Read, h.err = a.exchange(own); h.err != nil {
 		a.close()
+	} else {
+		h.displaced = a.followPath(own)
 	}
 	h.End, h.path = watchdog.Uptime(), a.path
 	return h
+}
+
+// followPath reports whether the open file has lost its name. A pair then changes to a new witness at that path. A
+// lone node keeps the open file, because it could not get the vote of a new one.
+func (a *diskAccess) followPath(own *qdisk.Block) bool {
+	displaced, replaced := a.device.Displaced()
+	if withPeer := own != nil && len(own.Ring.Members.IDs()) > 1; replaced && a.witness && withPeer {
+		if next, err := qdisk.Open(a.path, os.O_RDWR); err == nil {
+			if _, err := next.Read(); err == nil {
+				a.device, next = next, a.device
+			}
+			next.Close()
+		}
+	}
+	return displaced
 }
 
 func (a *diskAccess) exchange(own *qdisk.Block) (c qdisk.Contents, err error) {

@@ -332,6 +332,12 @@ func (l *loop) status() cluster.QuorumDevice {
 	if l.voting {
 		s.Problem = "" // the node keeps voting until a pending election is decided
 	}
+	if l.last.displaced {
+		s.Problem = l.last.path + " has been deleted or replaced, so a node that restarts cannot use it"
+		if l.set.Witness {
+			s.Problem += "; run ccs --setwitness"
+		}
+	}
 	s.Problem = cmp.Or(l.ioProblem(), s.Problem)
 	s.Disk.Path, s.Disk.Latency, s.Disk.Errors = l.last.path, l.latency().Milliseconds(), l.errors
 	s.Disk.Unused, s.Disk.Witness = l.standsIn(), l.set.Witness

@@ -1,11 +1,16 @@
 package qdiskd
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 func TestNetworkEvidence(t *testing.T) {
@@ -52,4 +57,44 @@ func TestPairedFile(t *testing.T) {
 			t.Fatalf("read %q", readPaired(path))
 		}
 	}
+}
+
+func TestWitnessThatLosesItsName(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "witness")
+	create := func() {
+		t.Helper()
+		err := os.WriteFile(path+".new", make([]byte, 1<<20), 0o600)
+		device, openErr := qdisk.Open(path+".new", os.O_RDWR)
+		if err = errors.Join(err, openErr); err == nil {
+			err = errors.Join(device.Format(qdisk.Header{}, func(cluster.NodeID) {}), device.Close(), os.Rename(path+".new", path))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	a := newDiskAccess(&conf.QuorumDisk{Device: path, Witness: true})
+	defer a.close()
+	create()
+	original := a.beat(nil).Read.Identity
+	expect := func(what string, members qdisk.Set, displaced, same bool) {
+		t.Helper()
+		own := &qdisk.Block{Node: 1, MaxScore: 1, Extension: qdisk.Extension{Format: 4, Ring: qdisk.Ring{Members: members}}}
+		a.beat(own)
+		if h := a.beat(own); h.err != nil || h.displaced != displaced || (h.Read.Identity == original) != same {
+			t.Errorf("%s: error %v, displaced %v, identity %q after %q", what, h.err, h.displaced, h.Read.Identity, original)
+		}
+	}
+	pair, alone := qdisk.SetOf(1, 2), qdisk.SetOf(1)
+	expect("untouched", pair, false, true)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	expect("deleted", pair, true, true)
+	if err := os.WriteFile(path, make([]byte, 1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect("replaced by other data", pair, true, true)
+	create()
+	expect("replaced, on a lone node", alone, true, true)
+	expect("replaced", pair, false, false)
 }

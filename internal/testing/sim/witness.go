@@ -243,8 +243,10 @@ func (h *host) syncWitness(stamp cluster.EpochStamp) (cluster.EpochStamp, error)
 		return cluster.EpochStamp{}, errDeviceLost
 	}
 	w.election.RaiseEpochStamp(stamp)
-	if !h.beatWitness() || !h.beatWitness() { // the first may have begun earlier, or may only read
-		return cluster.EpochStamp{}, errDeviceLost
+	for range 2 { // the first may have begun earlier, or may only read
+		if !h.beatWitness() {
+			return cluster.EpochStamp{}, errDeviceLost
+		}
 	}
 	return w.election.EpochStamp(), nil
 }
