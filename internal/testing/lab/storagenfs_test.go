@@ -42,11 +42,10 @@ func (r *sanRig) nfsWrites() (all []nfsWrite) {
 	return all
 }
 
-// TestStorageNFS migrates a VM that writes to NFSv4, with the options of docs/storage.md, and cuts the power of its node. The server keeps that node's image
-// lock until its lease ends, and the VM must then start without a command. host1 is also the server.
-func TestStorageNFS(t *testing.T) {
-	prereq.Long(t)
-	r := newSANRig(t, 2)
+const nfsVM = `<vm name="vm1" xmlfile="/root/vm1.xml" autostart="0"/>`
+
+// formOnNFS starts a cluster whose nfsVM has its image on the server host1. Each host runs `prepare` before cmand.
+func (r *sanRig) formOnNFS(t *testing.T, config, prepare string) {
 	exports, fstab, driver := storageGuideBlocks(t, "NFS")
 	_, exportOptions, _ := strings.Cut(strings.TrimSuffix(exports, ")\n"), "(")
 	image := make([]byte, 1<<20)
@@ -56,7 +55,7 @@ func TestStorageNFS(t *testing.T) {
 	r.check(t, err)
 	r.check(t, r.host1.WriteFile("/root/vm1.img", string(image), 0o644))
 	for _, h := range r.Hosts {
-		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", r.QEMUClusterConf(`<rm><vm name="vm1" xmlfile="/root/vm1.xml" autostart="0"/></rm>`), 0o640))
+		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", config, 0o640))
 		r.check(t, h.WriteFile("/root/vm1.xml", `<domain type="qemu"><name>vm1</name><memory unit="MiB">16</memory>
 <os><type arch="x86_64" machine="pc">hvm</type></os><features><acpi/><tcg><tb-cache unit="MiB">8</tb-cache></tcg></features>
 <devices><controller type="usb" model="none"/><memballoon model="none"/>
@@ -70,9 +69,18 @@ func TestStorageNFS(t *testing.T) {
 			r.sh(t, h, fmt.Sprintf(nfsServer, exportOptions, *nfsLease))
 		}
 		r.sh(t, h, fmt.Sprintf(`modprobe nfsv4; mkdir -p /srv/images; mount -t nfs -o %s %s:/ /srv/images
-			/etc/rc.boot libvirtd cmand`, strings.Fields(fstab)[3], r.host1.Address(Public)))
+			%s
+			/etc/rc.boot libvirtd cmand`, strings.Fields(fstab)[3], r.host1.Address(Public), prepare))
 	}
 	r.await(t, r.host2, "clustat -s vm:vm1 | grep disabled")
+}
+
+// TestStorageNFS migrates a VM that writes to NFSv4, with the options of docs/storage.md, and cuts the power of its node. The server keeps that node's image
+// lock until its lease ends, and the VM must then start without a command. host1 is also the server.
+func TestStorageNFS(t *testing.T) {
+	prereq.Long(t)
+	r := newSANRig(t, 2)
+	r.formOnNFS(t, r.QEMUClusterConf("<rm>"+nfsVM+"</rm>"), "")
 	r.sh(t, r.host2, "clusvcadm -e vm:vm1 -m "+r.host1.ClusterName())
 	r.until(t, "the guest writes", func() bool { return len(r.nfsWrites()) > 3 })
 	r.sh(t, r.host1, "clusvcadm -M vm:vm1 -m "+r.host2.ClusterName())
