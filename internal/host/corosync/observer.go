@@ -29,8 +29,7 @@ type Observer struct {
 	echoed bool
 	enter  func(cluster.RingID, cluster.NodeIDs)
 
-	rings       int  // number of memberships so far
-	unconfirmed bool // the membership changed during the last Confirm
+	changed bool // the membership has changed since the start of the last Confirm
 }
 
 // Observe connects to corosync. Observer.Echo calls `enter` for the current membership and for each later one.
@@ -70,21 +69,20 @@ func (o *Observer) Echo(ctx context.Context, nodes []Node) (quorate bool, err er
 // Confirm reports whether the token has gone round a membership that has quorum without a quorum device, entirely
 // during the call. That takes two messages: a node can send the first with a token that it has held for a long time.
 func (o *Observer) Confirm(ctx context.Context) (confirmed bool, err error) {
-	rings := o.rings
+	o.changed = false
 	if err = o.echo(ctx); err == nil {
 		err = o.echo(ctx)
 	}
 	if err == nil {
 		err = o.retry(ctx, func() (err error) { confirmed, err = quorateWithoutDevice(o.local); return err })
 	}
-	o.unconfirmed = o.rings != rings
-	return confirmed && err == nil && !o.unconfirmed, err
+	return confirmed && err == nil && !o.changed, err
 }
 
 // AwaitChange returns once the membership differs from that at the start of the last Confirm, or after the timeout.
 func (o *Observer) AwaitChange(ctx context.Context, timeout time.Duration) (err error) {
-	rings, end := o.rings, time.Now().Add(timeout)
-	for err == nil && !o.unconfirmed && o.rings == rings && time.Now().Before(end) {
+	end := time.Now().Add(timeout)
+	for err == nil && !o.changed && time.Now().Before(end) {
 		err = o.dispatch(ctx, time.Until(end))
 	}
 	return err
@@ -152,6 +150,6 @@ func observerRing(h C.uintptr_t, node C.uint32_t, seq C.uint64_t, online *C.uint
 		ids = ids.With(cluster.NodeID(id))
 	}
 	o := cgo.Handle(h).Value().(*Observer)
-	o.rings++
+	o.changed = true
 	o.enter(cluster.RingID{Node: cluster.NodeID(node), Seq: uint64(seq)}, ids)
 }

@@ -52,20 +52,25 @@ func (p *process) openLeases() {
 // renewRingLease keeps the ring lease valid while this node passes the token with its peer, until ctx ends.
 func (p *process) renewRingLease(ctx context.Context, lease time.Duration) {
 	for ctx.Err() == nil {
-		ring, err := p.o.OpenRing()
-		if err == nil {
-			for err == nil {
-				began, confirmed := Uptime(), false
-				if confirmed, err = ring.Confirm(ctx); confirmed && ctx.Err() == nil {
-					p.leases.page.ring.Store(int64(began + lease))
-				}
-				if err == nil {
-					err = ring.AwaitChange(ctx, timing.RingEcho(lease))
-				}
-			}
+		if ring, err := p.o.OpenRing(); err == nil {
+			p.renewWith(ctx, ring, lease)
 			ring.Close()
 		}
 		_ = wait.Sleep(ctx, reconnectPause)
+	}
+}
+
+// renewWith renews the ring lease over one connection to corosync, until that fails.
+func (p *process) renewWith(ctx context.Context, ring Ring, lease time.Duration) {
+	for {
+		began := Uptime()
+		confirmed, err := ring.Confirm(ctx)
+		if confirmed && ctx.Err() == nil {
+			p.leases.page.ring.Store(int64(began + lease))
+		}
+		if err != nil || ring.AwaitChange(ctx, timing.RingEcho(lease)) != nil {
+			return
+		}
 	}
 }
 

@@ -175,7 +175,7 @@ func (p *process) disarm(c *conn) (*answer, error) {
 			p.kills.Store(false)
 			p.lapsed.Store(false)
 			p.setRingLease(0)
-			p.leaseLeft()
+			p.leaseLeft() // without a ring lease, this withdraws the promise to the peer
 		}
 	})
 	if err != nil {
