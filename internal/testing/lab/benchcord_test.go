@@ -47,7 +47,7 @@ const sbdDisk = "/dev/mapper/sbd"
 
 // cordRack returns two running hosts with simulated watchdog devices.
 func cordRack(b *testing.B, watchdog time.Duration) *Lab {
-	l := rack(b, 2, append(programs(b), "../../../bin/mkqdisk")...)
+	l := rack(b, 2, programs(b)...)
 	_, err := l.AddVolume(b.Context(), "sbd", 4<<20)
 	must(b, err)
 	for _, h := range l.Hosts {
@@ -59,14 +59,10 @@ func cordRack(b *testing.B, watchdog time.Duration) *Lab {
 
 // startWitnessPair runs vm2 on host2 of a pair that has a witness, and fences by BMC and then by watchdog.
 func startWitnessPair(b *testing.B, l *Lab, cman, rm string) {
-	const witness = SharedDir + "/witness"
-	run(b, l.Hosts[0], "sh", "-ec", "truncate -s 1M "+witness+"; echo y | mkqdisk -c "+witness+" -l pair")
-	quorum := fmt.Sprintf(`<cman %s/><quorumd device=%q witness="1"/>`, cman, witness)
-	startPair(b, l, strings.NewReplacer(
-		"</fence>", `<method name="watchdog"><device name="watchdog"/></method></fence>`,
-		"</fencedevices>", `<fencedevice name="watchdog" agent="fence_watchdog"/></fencedevices>`,
-		"<rm>", "<rm "+rm+">",
-	).Replace(pairConf(l, 1, cordToken, quorum, `<vm name="vm2" autostart="0"/>`)))
+	text := pairConf(l, 1, cordToken, "<cman "+cman+"/>", `<vm name="vm2" autostart="0"/>`)
+	text, err := l.AddWitness(b.Context(), strings.ReplaceAll(text, "<rm>", "<rm "+rm+">"))
+	must(b, err)
+	startPair(b, l, text)
 	benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
 	awaitOnEach(b, deviceVotes, l.Hosts...)
 }

@@ -48,21 +48,18 @@ const hookGate = "/root/hook-runs"
 // drainForReboot returns a pair with a witness, whose guest has migrated to host1 for the reboot of host2. The hook of
 // host2 is running.
 func drainForReboot(t *testing.T) (*outageLab, writer) {
-	const witness = SharedDir + "/witness"
-	hosts := rack(t, 2, append(programs(t), "../../../bin/mkqdisk")...)
+	hosts := rack(t, 2, programs(t)...)
 	for _, h := range hosts.Hosts {
 		h.AddWatchdog(timing.DeviceTimeout)
 	}
 	allSucceed(t, hosts.PowerOn(t.Context()))
 	l := &outageLab{story: &story{Lab: hosts, host1: hosts.Hosts[0], host2: hosts.Hosts[1]}}
 	web := l.guest(t, writer{name: "web"})
-	shell(t, l.host1, "set -e; truncate -s 1M "+witness+"; echo y | mkqdisk -c "+witness+" -l pair")
-	text := strings.NewReplacer(
-		"</fence>", `<method name="watchdog"><device name="watchdog"/></method></fence>`,
-		"</fencedevices>", `<fencedevice name="watchdog" agent="fence_watchdog"/></fencedevices>`,
+	text, err := hosts.AddWitness(t.Context(), strings.NewReplacer(
 		"<rm>", `<rm remember_state="1">`,
 		`post_join_delay="300"`, `post_join_delay="150"`,
-	).Replace(pairConf(hosts, 1, 5000, fmt.Sprintf(`<quorumd device=%q witness="1"/>`, witness), `<vm name="web" autostart="0"/>`))
+	).Replace(pairConf(hosts, 1, 5000, "", `<vm name="web" autostart="0"/>`)))
+	must(t, err)
 	for _, h := range l.Hosts {
 		l.equip(t, h)
 		allSucceed(t, h.WriteFile(confFile, text, 0o640), h.Start(t.Context(), "cmand"))
