@@ -26,7 +26,7 @@ func (c *command) stoppedSingleNode(ctx context.Context) (text []byte, config *c
 	return []byte(file), config
 }
 
-// joinSecond makes a pair of a single node. That node runs without corosync, so its cmand must start anew.
+// joinSecond makes a pair of a single node. That node runs without corosync, so its cmand must restart.
 func (c *command) joinSecond(ctx context.Context, text []byte, config *conf.Config, services []cluster.Service, n *setup.Node) error {
 	first := config.Nodes[0].Name
 	p := c.beginPreflight(ctx, []string{first, n.Name})

@@ -10,7 +10,7 @@ import (
 // instead have run the cluster alone. Without a quorum disk, only the time tells the two apart, so both sides
 // follow one limit, Timeouts.Absence:
 //
-//   - Members that were out of contact for longer form their quorum anew, like nodes that have started
+//   - Members that were out of contact for longer form a new quorum, like nodes that have started
 //     (View.Lapsed). Their services keep running, even while they wait for the peer.
 //   - For that long after the loss of a node, no change is acknowledged unless the node is fenced.
 
