@@ -10,6 +10,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
@@ -71,9 +72,9 @@ func (q inquirer) askHost(ctx context.Context, host, clusterName string, id clus
 // joined, so its guests do not count.
 func stateScript(p paths) string {
 	return fmt.Sprintf(`if test -e %s; then echo %s; elif test -e %s; then :; `+
-		`elif test -e %s && grep -qsx -e qemu-kvm -e 'qemu-system.*' /proc/[0-9]*/comm; then echo %s; else echo %s; fi`,
+		`elif test -e %s && %s; then echo %s; else echo %s; fi`,
 		ssh.Quote(standInFile(p)), rgmanager.FindingRunning, ssh.Quote(watchdogSocket(p)),
-		ssh.Quote(filepath.Join(p.stateDir, "claim.json")), rgmanager.FindingGuests, rgmanager.FindingStopped)
+		ssh.Quote(filepath.Join(p.stateDir, "claim.json")), qemuproc.ShellTest("/"), rgmanager.FindingGuests, rgmanager.FindingStopped)
 }
 
 // findingOfScript reads the last line of the output, because a login shell can print other lines first.

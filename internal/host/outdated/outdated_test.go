@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/host/qemuproc"
 )
 
 func host(t *testing.T, files map[string]string) string {
@@ -87,7 +89,7 @@ func TestReplacedProgram(t *testing.T) {
 	if _, err := output.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	files := func() []string { return Process{PID: cmd.Process.Pid}.inspect("/").Files }
+	files := func() []string { return Process{PID: cmd.Process.Pid}.inspect("/", qemuproc.Guests{}).Files }
 	if got := files(); got != nil {
 		t.Errorf("files before the upgrade = %q; want none", got)
 	}

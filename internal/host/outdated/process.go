@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/host/watchdog"
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -51,17 +51,22 @@ func (p Process) String() string {
 // processes returns the daemons and QEMUs that map deleted code. It omits those in containers.
 func processes(root string) []Process {
 	var candidates []Process
+	guests := qemuproc.Scan(root)
 	dirs, _ := filepath.Glob(filepath.Join(root, "/proc/[0-9]*")) // Glob fails only if the pattern is malformed
 	for _, dir := range dirs {
 		pid, err := strconv.Atoi(filepath.Base(dir))
-		if name := nameOf(read(dir, "comm")); err == nil && name != "" && !inContainer(root, dir) {
+		name := daemons[read(dir, "comm")]
+		if _, isQEMU := guests.Identify(pid, nil); isQEMU {
+			name = "QEMU"
+		}
+		if err == nil && name != "" && !inContainer(root, dir) {
 			candidates = append(candidates, Process{PID: pid, Name: name})
 		}
 	}
 	found := wait.Map(candidates, readers, func(p Process) Process {
 		ctx, cancel := context.WithTimeout(context.Background(), readTime)
 		defer cancel()
-		inspected, _ := wait.Call(ctx, func(context.Context) (Process, error) { return p.inspect(root), nil })
+		inspected, _ := wait.Call(ctx, func(context.Context) (Process, error) { return p.inspect(root, guests), nil })
 		return inspected // without files after a timeout
 	})
 	found = slices.DeleteFunc(found, func(p Process) bool { return len(p.Files) == 0 })
@@ -69,14 +74,6 @@ func processes(root string) []Process {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.VM, b.VM), cmp.Compare(a.PID, b.PID))
 	})
 	return found
-}
-
-// nameOf returns the name in messages for a process's short name, or "" if the process is of no interest.
-func nameOf(comm string) string {
-	if strings.HasPrefix(comm, "qemu-system-") || comm == "qemu-kvm" || comm == "kvm" {
-		return "QEMU"
-	}
-	return daemons[comm]
 }
 
 // inContainer reports whether the process with the given /proc directory is in another PID namespace.
@@ -87,10 +84,10 @@ func inContainer(root, dir string) bool {
 }
 
 // inspect returns p with its files and its VM.
-func (p Process) inspect(root string) Process {
+func (p Process) inspect(root string, guests qemuproc.Guests) Process {
 	dir := filepath.Join(root, "/proc", strconv.Itoa(p.PID))
 	if p.Files = deletedCode(read(dir, "maps")); len(p.Files) > 0 {
-		p.VM = watchdog.GuestName([]byte(read(dir, "cmdline")))
+		p.VM, _ = guests.Identify(p.PID, []byte(read(dir, "cmdline")))
 	}
 	return p
 }

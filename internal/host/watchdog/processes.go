@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/host/qemuproc"
 )
 
 // Processes finds the QEMU processes in this PID namespace without using libvirt. The zero value is ready
@@ -98,11 +98,12 @@ func (p *Processes) find(names []string) ([]*qemu, error) {
 		}
 	}
 	var unknown []error
+	guests := qemuproc.Scan("/")
 	for _, pid := range pids {
 		if p.known[pid] != nil {
 			continue
 		}
-		if err := p.identify(pid); err != nil {
+		if err := p.identify(guests, pid); err != nil {
 			unknown = append(unknown, err)
 		}
 	}
@@ -145,7 +146,7 @@ func listed() ([]int, error) {
 
 // identify adds the process to p.known if it is a QEMU in this PID namespace. An error means that the
 // process may be a QEMU but could not be identified.
-func (p *Processes) identify(pid int) error {
+func (p *Processes) identify(guests qemuproc.Guests, pid int) error {
 	fd, err := unix.PidfdOpen(pid, 0) // the pidfd is opened first, to detect a reuse of the PID
 	// EINVAL means that the process has exited, but its PID still names a process group or session.
 	if err == unix.ESRCH || err == unix.EINVAL {
@@ -154,14 +155,13 @@ func (p *Processes) identify(pid int) error {
 	if err != nil {
 		return fmt.Errorf("cannot identify process %d: %v", pid, err)
 	}
-	cmdline, read := p.cmdline(pid)
-	name, isQEMU := guest(cmdline)
-	maybe := (!read || len(cmdline) == 0) && looksLikeQEMU(pid)
-	if !isQEMU && !maybe || ended(fd) || !here(pid) {
+	cmdline := p.cmdline(pid)
+	name, isQEMU := guests.Identify(pid, cmdline)
+	if !isQEMU || ended(fd) || !here(pid) {
 		unix.Close(fd)
 		return nil
 	}
-	if maybe {
+	if name == "" && len(cmdline) == 0 {
 		unix.Close(fd)
 		return fmt.Errorf("cannot identify the VM of process %d", pid)
 	}
@@ -169,10 +169,10 @@ func (p *Processes) identify(pid int) error {
 	return nil
 }
 
-// cmdline reads a process's command line. It returns false if the read takes too long, which happens while
+// cmdline reads a process's command line. It returns nil if the read takes too long, which happens while
 // the kernel waits for the lock on the process's memory map. The read then continues in the background,
 // and a later call returns its result.
-func (p *Processes) cmdline(pid int) ([]byte, bool) {
+func (p *Processes) cmdline(pid int) []byte {
 	ch := p.pending[pid]
 	wait := time.Duration(0)
 	if ch == nil {
@@ -190,7 +190,7 @@ func (p *Processes) cmdline(pid int) ([]byte, bool) {
 	select {
 	case data := <-ch:
 		delete(p.pending, pid)
-		return data, true
+		return data
 	default:
 	}
 	timer := time.NewTimer(wait)
@@ -198,9 +198,9 @@ func (p *Processes) cmdline(pid int) ([]byte, bool) {
 	select {
 	case data := <-ch:
 		delete(p.pending, pid)
-		return data, true
+		return data
 	case <-timer.C:
-		return nil, false
+		return nil
 	}
 }
 
@@ -220,54 +220,6 @@ func readCmdline(pid int) ([]byte, error) {
 		}
 	}
 	return b.Bytes(), nil
-}
-
-// guest returns the guest name in a QEMU command line. isQEMU is false if the command line belongs to
-// another program. QEMU's syntax doubles a comma in the name (qemu(1), -name).
-func guest(cmdline []byte) (name string, isQEMU bool) {
-	argv := strings.Split(strings.TrimSuffix(string(cmdline), "\x00"), "\x00")
-	base := filepath.Base(argv[0])
-	if !strings.HasPrefix(base, "qemu-system-") && base != "qemu-kvm" && base != "kvm" {
-		return "", false
-	}
-	for i, arg := range argv[:len(argv)-1] {
-		if arg != "-name" && arg != "--name" {
-			continue
-		}
-		for n, option := range options(argv[i+1]) {
-			key, value, named := strings.Cut(option, "=")
-			switch {
-			case named && key == "guest":
-				name = value
-			case n == 0 && !named:
-				name = option
-			}
-		}
-	}
-	return name, true
-}
-
-// GuestName returns the name of the guest in the content of /proc/PID/cmdline, or "" if it names none.
-func GuestName(cmdline []byte) string {
-	name, _ := guest(cmdline)
-	return name
-}
-
-// options splits a QEMU option list at commas. A doubled comma stands for a literal one.
-func options(list string) []string {
-	const comma = "\x00" // NUL cannot occur in an argument
-	split := strings.Split(strings.ReplaceAll(list, ",,", comma), ",")
-	for i := range split {
-		split[i] = strings.ReplaceAll(split[i], comma, ",")
-	}
-	return split
-}
-
-// looksLikeQEMU reports whether the process's short name (comm), which is always readable, is that of a
-// QEMU.
-func looksLikeQEMU(pid int) bool {
-	comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-	return err == nil && (bytes.HasPrefix(comm, []byte("qemu-system-")) || bytes.HasPrefix(comm, []byte("qemu-kvm")))
 }
 
 // here reports whether the process is in this PID namespace. Processes in containers are visible but do

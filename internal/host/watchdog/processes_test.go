@@ -12,40 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestGuest(t *testing.T) {
-	for _, c := range []struct {
-		argv, name string
-		isQEMU     bool
-	}{
-		{"/usr/bin/qemu-system-x86_64 -name guest=web,debug-threads=on -S", "web", true},
-		{"qemu-system-aarch64 -S -name web", "web", true},
-		{"/usr/libexec/qemu-kvm -name web,process=qemu:web", "web", true},
-		{"/usr/bin/kvm -name debug-threads=on,guest=web", "web", true},
-		{"kvm --name guest=web", "web", true},
-		{"kvm -name guest=a,,b,process=x", "a,b", true},
-		{"kvm -name process=guest=web", "", true},
-		{"kvm -S", "", true},
-		{"kvm -name", "", true},
-		{"/usr/bin/qemu-img -name web", "", false},
-		{"/bin/sh /usr/bin/qemu-system-x86_64 -name web", "", false},
-		{"", "", false},
-	} {
-		cmdline := strings.ReplaceAll(c.argv, " ", "\x00") + "\x00"
-		if name, isQEMU := guest([]byte(cmdline)); name != c.name || isQEMU != c.isQEMU {
-			t.Errorf("guest(%q) = %q, %v, want %q, %v", c.argv, name, isQEMU, c.name, c.isQEMU)
-		}
-	}
-}
-
-func FuzzGuest(f *testing.F) {
-	f.Add([]byte("/usr/bin/qemu-system-x86_64\x00-name\x00guest=a,,b,debug-threads=on\x00"))
-	f.Fuzz(func(t *testing.T, cmdline []byte) {
-		if name, isQEMU := guest(cmdline); name != "" && !isQEMU {
-			t.Errorf("guest(%q) has a name, and is no QEMU", cmdline)
-		}
-	})
-}
-
 // fakeQEMU runs until the test ends.
 func fakeQEMU(t *testing.T, guest string, flags uintptr) *exec.Cmd {
 	t.Helper()
