@@ -19,8 +19,8 @@ func (k *BackupError) Unwrap() error { return k.Err }
 // path.old, replacing any earlier backup. The new file always has mode 0640
 // (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands").
 //
-// RHCS renamed the old file first. Save instead keeps a complete file at path at all times, unless it cannot
-// create a hard link. The error is a *BackupError or wraps the system error.
+// RHCS renamed the old file first. Save instead keeps a complete file at path at all times.
+// The error is a *BackupError or wraps the system error.
 func Save(path string, text []byte) error {
 	path = Follow(path)
 	next, err := Disk{}.beside(path, path, text, newMode)
@@ -31,7 +31,7 @@ func Save(path string, text []byte) error {
 	if err := os.Chmod(next, newMode); err != nil {
 		return fmt.Errorf("cannot write %s: %w", path, err)
 	}
-	if err := keep(path); err != nil {
+	if err := keep(path, os.Link); err != nil {
 		return &BackupError{err}
 	}
 	if err := rename(next, path); err != nil {
@@ -40,8 +40,8 @@ func Save(path string, text []byte) error {
 	return Disk{}.SyncDir(filepath.Dir(path))
 }
 
-// keep hard-links the file at path to path.old, if the file exists. If linking fails, it renames the file.
-func keep(path string) error {
+// keep hard-links the file at path to path.old, if the file exists. If linking fails, it copies the file.
+func keep(path string, hardLink func(from, to string) error) error {
 	fi, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -56,8 +56,12 @@ func keep(path string) error {
 	if err := os.Remove(link); err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	if err := os.Link(path, link); err != nil {
-		return os.Rename(path, path+".old") // Assume that the file system has no hard links.
+	if err := hardLink(path, link); err != nil {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		return Disk{}.replace(path+".old", path, text, newMode)
 	}
 	err = os.Rename(link, path+".old")
 	// Rename leaves the temporary link in place after an error, or if both names were already the same file.

@@ -101,3 +101,19 @@ func TestSaveReplacesNoFIFO(t *testing.T) {
 		t.Errorf("the FIFO is now %v, %v", fi, err)
 	}
 }
+
+func TestBackupWithoutHardLinksLeavesTheFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "cluster.conf")
+	if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := keep(path, func(_, _ string) error { return os.ErrPermission }); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{path, path + ".old"} {
+		text, _ := os.ReadFile(name)
+		if fi, err := os.Stat(name); err != nil || string(text) != "old" || fi.Mode() != 0o600 {
+			t.Errorf("%s has %q, %v; want the old text with mode 0600", name, text, err)
+		}
+	}
+}
