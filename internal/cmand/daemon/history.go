@@ -184,7 +184,7 @@ func (h *history) save() error {
 	if rewrite {
 		fresh = slices.Clone(all)
 	}
-	h.unsaved = 0 // a failure leaves a gap in the file, but not in memory
+	h.unsaved = 0
 	h.mu.Unlock()
 	if len(fresh) == 0 {
 		return nil
@@ -195,22 +195,30 @@ func (h *history) save() error {
 	for _, e := range fresh {
 		out.Encode(e) // encoding plain values into a buffer cannot fail
 	}
+	err := h.write(b.Bytes(), rewrite)
+	switch {
+	case err != nil:
+		h.lines = 2 * historySize // the file may have a gap, a truncated line or a secret, so rewrite it next time
+	case rewrite:
+		h.lines = len(fresh)
+	default:
+		h.lines += len(fresh)
+	}
+	return err
+}
+
+func (h *history) write(text []byte, rewrite bool) error {
 	if err := os.MkdirAll(filepath.Dir(h.path), 0o755); err != nil {
 		return err
 	}
 	if rewrite {
-		h.lines = len(fresh)
-		return atomicfile.WriteFile(h.path, b.Bytes(), historyMode)
+		return atomicfile.WriteFile(h.path, text, historyMode)
 	}
-	h.lines += len(fresh)
 	f, err := os.OpenFile(h.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, historyMode)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(b.Bytes())
-	if err != nil {
-		h.lines = 2 * historySize // the last line may be truncated, so rewrite the file next time
-	}
+	_, err = f.Write(text)
 	return errors.Join(err, f.Close())
 }
 

@@ -170,3 +170,21 @@ func TestHistoryCounts(t *testing.T) {
 		t.Errorf("after it was written: %d ms behind", behind)
 	}
 }
+
+func TestHistoryRepeatsAFailedRewrite(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "history")
+	if err := os.WriteFile(path, []byte("a truncated secret"), 0o640); err != nil {
+		t.Fatal(err)
+	}
+	h := openHistory(path, nil, slog.New(slog.DiscardHandler))
+	h.add(cluster.Entry{What: "start"})
+	if h.path = t.TempDir(); h.save() == nil {
+		t.Fatal("the history has replaced a directory")
+	}
+	h.path = path
+	h.add(cluster.Entry{What: "stop"})
+	err := h.save()
+	if text, _ := os.ReadFile(path); err != nil || strings.Contains(string(text), "secret") || strings.Count(string(text), "\n") != 2 {
+		t.Errorf("after the second save: %q, %v; want only the two entries", text, err)
+	}
+}
