@@ -10,7 +10,7 @@ import (
 
 // Merge performs a three-way merge, so that concurrent edits are not lost. `mine` and `theirs` are two edited
 // versions of `base`. Merge applies the changes made in `mine` to `theirs`. If both versions changed the same
-// item, `mine` wins, and `conflicts` describes the overridden change, unless it is to a secret attribute.
+// item, `mine` wins, and `conflicts` describes the overridden change, without the values of secrets.
 // The config_version of `theirs` is not changed.
 func Merge(base, mine, theirs *Editor) (conflicts []string) {
 	version, _ := theirs.Root().Attr("config_version")
@@ -94,7 +94,11 @@ func (m *merger) attributes(base, mine, theirs *etree.Element) {
 		if was == is && had == has || is == other && has == stands || key == "config_version" {
 			continue
 		}
-		if (other != was || stands != had) && !IsSecret(key) {
+		switch {
+		case other == was && stands == had:
+		case IsSecret(key):
+			m.conflict(mine, "another update changed %s; your change overrides that", key)
+		default:
 			m.conflict(mine, "another update set %s to %q; your value is %q", key, other, is)
 		}
 		if has {

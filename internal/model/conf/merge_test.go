@@ -65,3 +65,19 @@ func TestMergeRemovesAllThatAreAlike(t *testing.T) {
 		t.Errorf("Merge = %s", got)
 	}
 }
+
+func TestMergeReportsSecretsWithoutValues(t *testing.T) {
+	device := func(attrs string) *Editor {
+		e, err := Edit("c", []byte(`<cluster><fencedevice name="bmc" `+attrs+`/></cluster>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return e
+	}
+	const want = "fencedevice bmc: another update changed passwd; your change overrides that"
+	for _, c := range [][2]string{{`passwd="mine"`, `passwd="theirs"`}, {``, `passwd="theirs"`}, {`passwd="mine"`, ``}} {
+		if got := strings.Join(Merge(device(`passwd="old"`), device(c[0]), device(c[1])), "\n"); got != want {
+			t.Errorf("conflicts of %q = %q; want %q", c, got, want)
+		}
+	}
+}
