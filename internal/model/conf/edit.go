@@ -33,6 +33,9 @@ func Edit(name string, text []byte) (*Editor, error) {
 	}
 	prepared := prepare(src)
 	s := scan(prepared.text)
+	if offset, err := prepared.entities.resolve(prepared.text); err != nil {
+		s.flaw(offset, "%v", err)
+	}
 	d := &Editor{tree: etree.NewDocument(), entities: prepared.entities}
 	if len(s.flaws) > 0 {
 		lines := newLines(prepared.text)

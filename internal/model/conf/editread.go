@@ -5,30 +5,6 @@ import (
 	"strings"
 )
 
-// entityMark delimits the name of a DTD-defined entity while the text is in memory. It is the highest
-// Unicode code point, a noncharacter that does not occur in text.
-const entityMark = "\U0010FFFF"
-
-// markNumber matches a numeric character reference to entityMark.
-var markNumber = regexp.MustCompile(`&#(0*1114111|x0*10[Ff]{4});`)
-
-// entities maps the names of entities that the file's DTD defines to their
-// values.
-type entities map[string]string
-
-// expand replaces entity names between entityMarks with the entities' values.
-func (es entities) expand(s string) string {
-	for range 8 { // limits all replacements, nested or not, to prevent endless expansion
-		before, rest, ok := strings.Cut(s, entityMark)
-		if !ok {
-			break
-		}
-		name, after, _ := strings.Cut(rest, entityMark)
-		s = before + es[name] + after
-	}
-	return strings.ReplaceAll(s, entityMark, "")
-}
-
 // prepared is a text that has been preprocessed for the XML decoder.
 type prepared struct {
 	text     string
@@ -183,10 +159,8 @@ func (p *prepared) readDoctype(text string) string {
 		if m == nil {
 			continue
 		}
-		if _, ok := p.entities[m[1]]; !ok { // the first definition wins
-			value := m[2][1 : len(m[2])-1]
-			p.entities[m[1]] = ""            // a self-reference must not be expanded
-			p.entities[m[1]] = p.mark(value) // the value may refer to earlier entities
+		if p.entities[m[1]] == nil { // the first definition wins
+			p.entities[m[1]] = &entity{literal: m[2][1 : len(m[2])-1]}
 		}
 	}
 	m := doctypeForm.FindStringSubmatch(text)
