@@ -3,22 +3,16 @@ package doctor
 import (
 	"context"
 	"encoding/xml"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
-const (
-	hostModel    = "host model" // subject of the fact that holds libvirt's description of the node's CPU
-	baselineTime = 10 * time.Second
-)
+const hostModel = "host model" // subject of the fact that holds libvirt's description of the node's CPU
 
 // processors records this node's CPU model for each VM that uses host-passthrough and may run on other
 // nodes. Compare warns if the models differ, because live migration may then crash the guest. It also records
@@ -58,8 +52,8 @@ func oneLine(element string) string {
 }
 
 // Baseline asks the local libvirtd for a CPU model that all examined nodes support. It returns no finding if
-// their CPUs are alike. `run` is Command except in tests.
-func Baseline(ctx context.Context, run func(context.Context, ...string) (string, error), all []cluster.Examination) []cluster.Finding {
+// their CPUs are alike. `ask` is hypervisor.BaselineCPU except in tests.
+func Baseline(ctx context.Context, ask func(context.Context, []string) (string, error), all []cluster.Examination) []cluster.Finding {
 	var nodes, cpus []string
 	kinds := map[[2]string]bool{}
 	for _, e := range all {
@@ -72,7 +66,7 @@ func Baseline(ctx context.Context, run func(context.Context, ...string) (string,
 		return nil
 	}
 	f := cluster.Finding{Severity: cluster.FoundAdvice, Check: "processors", Text: "the CPUs of " + strings.Join(nodes, ", ") + " differ"}
-	if model, element, err := commonCPU(ctx, run, cpus); err != nil {
+	if model, element, err := commonCPU(ctx, ask, cpus); err != nil {
 		f.Text += ", and libvirt finds no common model: " + oneLine(err.Error())
 		f.Command = "virsh domcapabilities | grep \"usable='yes'\" # on each node"
 	} else {
@@ -83,19 +77,8 @@ func Baseline(ctx context.Context, run func(context.Context, ...string) (string,
 }
 
 // commonCPU returns libvirt's baseline of some <cpu> elements, as the name of a model and as an element.
-func commonCPU(ctx context.Context, run func(context.Context, ...string) (string, error), cpus []string) (model, element string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, baselineTime)
-	defer cancel()
-	file, err := os.CreateTemp("", "cmand-cpus")
-	if err != nil {
-		return "", "", err
-	}
-	defer os.Remove(file.Name())
-	_, err = file.WriteString(strings.Join(cpus, "\n"))
-	if err = errors.Join(err, file.Close()); err != nil {
-		return "", "", err
-	}
-	text, err := run(ctx, "virsh", "-c", conf.DefaultURI, "hypervisor-cpu-baseline", "--migratable", file.Name())
+func commonCPU(ctx context.Context, ask func(context.Context, []string) (string, error), cpus []string) (model, element string, err error) {
+	text, err := ask(ctx, cpus)
 	if err != nil {
 		return "", "", err
 	}
@@ -103,7 +86,7 @@ func commonCPU(ctx context.Context, run func(context.Context, ...string) (string
 		Model string `xml:"model"`
 	}
 	if xml.Unmarshal([]byte(text), &cpu) != nil || cpu.Model == "" {
-		return "", "", fmt.Errorf("virsh printed %.80q", text)
+		return "", "", fmt.Errorf("libvirt returned %.80q", text)
 	}
 	return cpu.Model, oneLine(text), nil
 }

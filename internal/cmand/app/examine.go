@@ -31,7 +31,7 @@ func examineHost(ctx context.Context, p paths, samplePeers bool) (cluster.Examin
 }
 
 func baseline(ctx context.Context, all []cluster.Examination) []cluster.Finding {
-	return doctor.Baseline(ctx, doctor.Command, all)
+	return doctor.Baseline(ctx, hypervisor.BaselineCPU, all)
 }
 
 // whoIsHere reads the configuration, and finds this host in it.
