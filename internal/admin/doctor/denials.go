@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,11 @@ const maxDenials = 3
 
 var (
 	denied    = regexp.MustCompile(`apparmor="DENIED"|avc:\s+denied`)
-	attribute = regexp.MustCompile(`\b(operation|profile|name|scontext|tcontext|tclass|comm)=("[^"]*"|\S+)`)
+	attribute = regexp.MustCompile(`\b(operation|profile|name|scontext|tcontext|tclass|comm|path)=("[^"]*"|\S+)`)
+	// clusterType matches the SELinux contexts of cmand, of the cluster daemons that it starts, and of their files.
+	clusterType = regexp.MustCompile(`:(cluster|dlm_controld|fenced|qdiskd|lvmlockd|sanlock|drbd)_(\w+_)?t(:|$)`)
+	// clusterName matches the names and paths of Fangnetz's programs and files, which may have lost their labels.
+	clusterName = regexp.MustCompile(`(^|/)(cmand|corosync|clustat|clusvcadm|ccs|(ccs|cman)_tool|cmannotifyd|luci|fence_\w+|fence-peer|fangnetz)\b`)
 )
 
 // denialLog returns the recent kernel log and audit records, going back about a day. Both are needed, because
@@ -33,7 +38,8 @@ func denialLog(ctx context.Context, h *host) (string, error) {
 	return kernel + "\n" + audit, err
 }
 
-// denials reports what AppArmor or SELinux has denied to managed VMs, migrations and monitoring.
+// denials reports what AppArmor or SELinux has denied to managed VMs, migrations, the cluster's programs and
+// their callers.
 func denials(ctx context.Context, h *host, out *notes) error {
 	vms := h.vms()
 	if len(vms) == 0 && !h.exists("/sys/fs/selinux/enforce") {
@@ -75,15 +81,19 @@ func victim(outputs map[string]string, vms []vm) string {
 		}
 	}
 	domain, onSocket := outputs["scontext"], outputs["tclass"] == "unix_stream_socket" || outputs["tclass"] == "sock_file"
+	hasClusterType := clusterType.MatchString(domain) || clusterType.MatchString(outputs["tcontext"])
+	onClusterFile := domain != "" && clusterName.MatchString(cmp.Or(outputs["path"], outputs["name"]))
 	switch {
 	case strings.Contains(domain, ":svirt"):
 		return "a VM"
-	case outputs["comm"] == "cmand", outputs["comm"] == "corosync", outputs["comm"] == "clustat":
+	case clusterName.MatchString(outputs["comm"]):
 		return outputs["comm"]
 	case onSocket && strings.Contains(domain, ":sshd"):
 		return "sshd"
 	case onSocket && strings.Contains(domain, ":virt"):
 		return "libvirt"
+	case hasClusterType || onClusterFile:
+		return cmp.Or(outputs["comm"], "a program")
 	}
 	return ""
 }
