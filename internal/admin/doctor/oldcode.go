@@ -12,8 +12,11 @@ import (
 const OldCode = "old code"
 
 // oldCode reports whether the node needs a reboot, and names each process that an upgrade has left running.
-func oldCode(_ context.Context, h *host, out *notes) error {
-	report := outdated.Inspect(h.Root)
+func oldCode(ctx context.Context, h *host, out *notes) error {
+	report := outdated.Inspect(ctx, h.Root)
+	if report.Unknown != nil {
+		out.warn("dnf needs-restarting -r # from dnf-plugins-core", "--if-needed may skip a reboot that this node needs: %s", oneLine(report.Unknown.Error()))
+	}
 	reboot := "clusvcadm --reboot " + cluster.ShellWord(h.Node.Name)
 	if reasons := report.Reasons(); len(reasons) > 0 {
 		out.warn(reboot, "this node needs a reboot: %s", strings.Join(reasons, "; "))

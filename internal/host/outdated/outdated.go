@@ -1,17 +1,20 @@
 // Package outdated finds the code that a host still runs although an upgrade has replaced it: the kernel, and
 // the processes that a restart of cmand leaves running.
 //
-// It only reads files, all below a root directory that is "/" except in tests. A file that cannot be read
-// proves nothing, so it never makes a reboot necessary. The functions block while the system disk hangs.
+// Its files and programs are below a root directory that is "/" except in tests. A file that cannot be read, or a
+// program that fails, proves nothing, so it never makes a reboot necessary.
+// The functions block while the system disk hangs.
 package outdated
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // namedItems is the number of packages or VMs that a reason names.
@@ -21,18 +24,24 @@ const namedItems = 5
 type Report struct {
 	System    []string  // why the operating system needs a reboot
 	Processes []Process // sorted by name and VM
+	Unknown   error     // why the package manager gave no answer
 }
 
 // Inspect examines the host.
-func Inspect(root string) Report {
+func Inspect(ctx context.Context, root string) (r Report) {
 	root = cmp.Or(root, "/")
-	system := slices.DeleteFunc([]string{newKernel(root), requested(root)}, func(reason string) bool { return reason == "" })
-	return Report{System: system, Processes: processes(root)}
+	var wg sync.WaitGroup
+	wg.Go(func() { r.Processes = processes(root) })
+	updated, err := needsRestarting(ctx, root)
+	wg.Wait()
+	r.System = slices.DeleteFunc([]string{newKernel(root), requested(root), updated}, func(reason string) bool { return reason == "" })
+	r.Unknown = err
+	return r
 }
 
 // RebootReasons returns why the host needs a reboot, one clause for each reason. The result is empty if the host
 // needs none. A reboot removes every reason.
-func RebootReasons(root string) []string { return Inspect(root).Reasons() }
+func RebootReasons(ctx context.Context, root string) []string { return Inspect(ctx, root).Reasons() }
 
 // Reasons returns one clause for each reason to reboot. All VMs share one clause.
 func (r Report) Reasons() []string {
@@ -49,23 +58,6 @@ func (r Report) Reasons() []string {
 		reasons = append(reasons, "QEMU runs old code for "+abbreviate(vms, namedItems))
 	}
 	return slices.Compact(reasons)
-}
-
-// requested returns the reason if a package has asked for a reboot. Debian and Ubuntu use the first file, and
-// SUSE the second.
-func requested(root string) string {
-	for _, file := range []string{"/run/reboot-required", "/run/reboot-needed"} {
-		if _, err := os.Stat(filepath.Join(root, file)); err != nil {
-			continue
-		}
-		packages := strings.Fields(read(root, file+".pkgs"))
-		if len(packages) == 0 {
-			return file + " exists"
-		}
-		slices.Sort(packages)
-		return fmt.Sprintf("%s exists for %s", file, abbreviate(slices.Compact(packages), namedItems))
-	}
-	return ""
 }
 
 // abbreviate lists the first n items, and counts the others.

@@ -1,6 +1,7 @@
 package outdated
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"fangnetz/internal/host/qemuproc"
 )
@@ -64,7 +66,7 @@ func TestRebootReasons(t *testing.T) {
 			mapping("rw-s", "/dev/shm/qb-1-data (deleted)") + mapping("r-xs", "/memfd:tcg-jit (deleted)") + mapping("r-xp", "/memfd:libffi (deleted)") +
 			mapping("rw-p", "/hugepages/qemu_back_mem (deleted)") + mapping("r--p", "/usr/lib/locale/locale-archive (deleted)") + mapping("rw-s", "/[aio] (deleted)")}, ""},
 	} {
-		if got := strings.Join(RebootReasons(host(t, c.files)), "; "); got != c.want {
+		if got := strings.Join(RebootReasons(t.Context(), host(t, c.files)), "; "); got != c.want {
 			t.Errorf("%s: RebootReasons = %q; want %q", name, got, c.want)
 		}
 	}
@@ -120,5 +122,30 @@ func TestDeletedCodeProperty(t *testing.T) {
 		if got := deletedCode(maps); !slices.Equal(got, slices.Compact(want)) {
 			t.Fatalf("deletedCode(%q) = %q; want %q", maps, got, want)
 		}
+	}
+}
+
+func TestDNFIsAsked(t *testing.T) {
+	const yes = `printf 'Core libraries or services have been updated since boot-up:\n  * microcode_ctl\n  * systemd\n\n` +
+		`Reboot is required to fully utilize these updates.\n'; echo not registered >&2; exit 1`
+	for _, c := range []struct {
+		program, script, want string
+		unknown               bool
+	}{
+		{"needs-restarting", `[ "$*" = -r ] && ` + yes, "needs-restarting asks for a reboot for microcode_ctl, systemd", false},
+		{"dnf", `[ "$*" != "needs-restarting -r" ]`, "needs-restarting asks for a reboot", false},
+		{"dnf", "echo Reboot should not be necessary.", "", false},
+		{"dnf", "echo No such command: needs-restarting. >&2; exit 1", "", true},
+		{"dnf", "exit 200", "", true},
+	} {
+		r := Inspect(t.Context(), host(t, map[string]string{"usr/bin/" + c.program: "#!/bin/sh\n" + c.script}))
+		if got := strings.Join(r.Reasons(), "; "); got != c.want || (r.Unknown != nil) != c.unknown {
+			t.Errorf("%+v: reasons = %q, %v", c, got, r.Unknown)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	defer cancel()
+	if r := Inspect(ctx, host(t, map[string]string{"usr/bin/dnf": "#!/bin/sh\nsleep 600"})); r.Unknown == nil || len(r.Reasons()) > 0 {
+		t.Errorf("report with a hung dnf = %+v; want only an error", r)
 	}
 }

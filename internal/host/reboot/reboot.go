@@ -28,7 +28,7 @@ type Host struct {
 
 // Facts returns what the cluster must know before it reboots this host.
 func (h Host) Facts(ctx context.Context) cluster.RebootFacts {
-	facts := cluster.RebootFacts{Reasons: outdated.RebootReasons(h.Root)}
+	facts := cluster.RebootFacts{Reasons: outdated.RebootReasons(ctx, h.Root)}
 	hooks, err := h.hooks()
 	for _, path := range hooks {
 		facts.Hooks = append(facts.Hooks, filepath.Base(path))
