@@ -28,7 +28,7 @@ var version = "unknown" // set by the linker
 
 // long lists the long options, which RHCS did not have.
 var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:",
-	"reboot", "cancel-reboot", "if-needed", "stop-vms", "no-wait", "hook-timeout:", "boot-timeout:"}
+	"reboot::", "cancel-reboot", "if-needed", "stop-vms", "no-wait", "hook-timeout:", "boot-timeout:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -71,6 +71,10 @@ func (c *command) run(ctx context.Context, args []string) int {
 		return 1
 	}
 	program := filepath.Base(args[0])
+	if err := longOptionError(args[1:], c.compat.letters); err != nil {
+		fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
+		return c.usage(program)
+	}
 	q := options{dryRun: dryRun(args[1:], c.compat.letters)}
 	var node *string // argument of --drain or --undrain
 	for opt, err := range getopt.Parse(args[1:], c.compat.letters, long...) {
@@ -192,6 +196,17 @@ func dryRun(args []string, letters string) bool {
 		}
 	}
 	return false
+}
+
+// longOptionError returns the first misused long option. It also needs a separate pass, because -l must not take
+// effect before a misspelled --dry-run.
+func longOptionError(args []string, letters string) error {
+	for _, err := range getopt.Parse(args, letters, long...) {
+		if _, ok := err.(*getopt.LongError); ok {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *command) usage(program string) int {

@@ -50,7 +50,8 @@ func (o *rebootOptions) take(opt getopt.Option) {
 	case "boot-timeout":
 		o.BootTimeout = seconds()
 	default:
-		if opt.Long == "" && opt.Letter == 0 {
+		isOperand := opt.Long == "" && opt.Letter == 0
+		if isOperand || opt.Long == "reboot" && opt.Arg != "" {
 			o.nodes = append(o.nodes, opt.Arg)
 		}
 		return

@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/xrash/smetrics"
 )
 
 // Option is one parsed option, or an operand if it has neither Letter nor Long.
@@ -40,23 +42,40 @@ func (e *Error) Error() string {
 // two colons takes an optional argument in the same word.
 //
 // `long` lists the long option names, with the same colon suffixes. The argument of a long option follows an
-// equals sign; a required argument may also be the next word. Any other word that starts with two dashes is
-// parsed as bundled letters, as getopt(3) does.
+// equals sign; a required argument may also be the next word. A misspelling of these names is a *LongError. Any
+// other word that starts with two dashes is parsed as bundled letters, as getopt(3) does.
 func Parse(args []string, spec string, long ...string) iter.Seq2[Option, error] {
 	return walk(args, spec, func(word string, rest *[]string) (opt Option, err error, ok bool) {
 		name, arg, attached := strings.Cut(word, "=")
-		must := slices.Contains(long, name+":")
+		flag, must := slices.Contains(long, name), slices.Contains(long, name+":")
 		switch opt = (Option{Long: name, Arg: arg}); {
+		case !must && !flag && !slices.Contains(long, name+"::"):
+			meant := similar(name, long)
+			return Option{}, &LongError{fmt.Sprintf("unrecognized option '--%s'; did you mean %s?", name, meant)}, meant != ""
+		case attached && flag:
+			return Option{}, &LongError{fmt.Sprintf("option '--%s' doesn't allow an argument", name)}, true
 		case attached:
-			return opt, nil, must || slices.Contains(long, name+"::")
 		case must && len(*rest) == 0:
 			return Option{}, &LongError{fmt.Sprintf("option '--%s' requires an argument", name)}, true
 		case must:
 			opt.Arg, *rest = (*rest)[0], (*rest)[1:]
-			return opt, nil, true
 		}
-		return opt, nil, slices.Contains(long, name) || slices.Contains(long, name+"::")
+		return opt, nil, true
 	})
+}
+
+// similar lists the long options that a word abbreviates, or misspells with at most one edit per five characters.
+func similar(word string, long []string) string {
+	word = strings.ToLower(word)
+	var found []string
+	for _, name := range long {
+		name = strings.TrimRight(name, ":")
+		abbreviates := len(word) >= 3 && strings.HasPrefix(name, word)
+		if abbreviates || smetrics.WagnerFischer(word, name, 1, 1, 1) <= len(name)/5 {
+			found = append(found, "'--"+name+"'")
+		}
+	}
+	return strings.Join(found, " or ")
 }
 
 // walk implements Parse and ParseLong. It passes each word that starts with two dashes to the callback
