@@ -35,11 +35,13 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 			fmt.Fprintf(f, "%.*s", columns-1, last)
 		}
 	}
-	// If the event stream fails, the moves are shown only at the end.
-	stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.count()+m.progress(ev)) })
-	answer, err := c.client.Act(ctx, a)
-	stop()
-	show(nil, "")
+	answer, err := c.acrossRestarts(ctx, func() (wire.Answer, error) {
+		// If the event stream fails, the moves are shown only at the end.
+		stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.count()+m.progress(ev)) })
+		defer show(nil, "")
+		defer stop()
+		return c.client.Act(ctx, a)
+	}, func(st cluster.Status) bool { return st.Member(a.Target).Drained == (a.Verb == cluster.Drain) })
 	if err != nil {
 		return c.noAnswer(err)
 	}

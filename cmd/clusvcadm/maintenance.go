@@ -26,7 +26,10 @@ func (c *command) maintenance(ctx context.Context, q options) int {
 		return c.try(ctx, a, cluster.Status{}, text)
 	}
 	fmt.Fprint(c.stdout, text)
-	answer, err := c.client.Act(ctx, a)
+	answer, err := c.acrossRestarts(ctx, func() (wire.Answer, error) { return c.client.Act(ctx, a) }, func(st cluster.Status) bool {
+		on := st.Manager.Maintenance == cluster.EnteringMaintenance || st.Manager.Maintenance == cluster.InMaintenance
+		return on == (q.verb == cluster.MaintenanceOn)
+	})
 	if err != nil {
 		return c.noAnswer(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -22,7 +23,8 @@ func (c *command) sync(ctx context.Context, q options) int {
 		q.service = "vm:" + q.service
 	}
 	fmt.Fprintf(c.stdout, "Synchronizing %s...", q.service)
-	answer, err := c.client.SyncRecord(ctx, q.service)
+	answer, err := c.acrossRestarts(ctx, func() (wire.Answer, error) { return c.client.SyncRecord(ctx, q.service) },
+		func(cluster.Status) bool { return true })
 	if err != nil {
 		return c.noAnswer(err)
 	}
