@@ -127,11 +127,30 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 		return ""
 	case m.hasProblem(s, id, isUnshared) && limit == placement.Healthy:
 		return "has a disk that is not shared"
-	case m.storageHangs(s) && s.Impairment.Active && !s.guestFails():
-		return "keeps working there, but cannot migrate while the probe of its storage hangs"
+	case m.storageHangs(s) && !s.guestFails() && m.mayStillWork(s) != "":
+		return m.mayStillWork(s) + " there, but cannot migrate while the probe of its storage hangs"
 	}
 	if _, ok := m.alternative(s, id, limit); !ok {
 		return "has no other node that could run it"
+	}
+	return ""
+}
+
+// mayStillWork describes a guest whose probe may hang falsely, or returns "". An idle guest shows nothing itself, so
+// its storage counts as hung only if another guest has failed on it.
+func (m *Manager) mayStillWork(s *service) string {
+	confirmed := func(p *cluster.Problem) bool {
+		same := func(q *cluster.Problem) bool { return q.Need.Object() == p.Need.Object() }
+		return isHungStorage(p) && slices.ContainsFunc(m.order, func(o *service) bool {
+			failed := o.guestFails() || o.State == cluster.Failed
+			return failed && o.MayRun.Has(s.Owner) && m.hasProblem(o, s.Owner, same)
+		})
+	}
+	switch {
+	case s.Impairment.Active:
+		return "keeps working"
+	case m.protocol >= featureIdleGuests && !m.hasProblem(s, s.Owner, confirmed):
+		return "shows no failure"
 	}
 	return ""
 }
@@ -183,6 +202,12 @@ func (m *Manager) evict(id cluster.NodeID) {
 	why := "fault_fencing: the node can neither run nor stop " + c.For
 	m.note(0, "err", "evicting %s: %s", m.nodeName(id), why)
 	m.addHistory(cluster.Entry{What: "evict", From: by, To: id, Reason: why})
+	for _, s := range m.order {
+		endsToo := s.name != c.For && s.hasGuest() && s.MayRun.Has(id)
+		if endsToo && m.protocol >= featureIdleGuests {
+			m.addHistory(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: "ends with its node; " + why})
+		}
+	}
 	m.do(Evict{On: by, Victim: id})
 	m.startTimer(m.conf.RingTimeout()+GraceTime, evictTimer, id)
 }

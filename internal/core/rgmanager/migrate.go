@@ -135,6 +135,7 @@ func (j *job) untried(ids cluster.NodeIDs) cluster.NodeIDs {
 
 // arrived completes a migration that succeeded. The target may have gone down since, taking the VM with it.
 func (m *Manager) arrived(s *service) {
+	copies := m.besideMigration(s)
 	j := s.Job
 	if n := m.node(j.Target); n.down() || n.victim() {
 		m.disown(s, j.Target, cluster.Recoverable)
@@ -144,6 +145,7 @@ func (m *Manager) arrived(s *service) {
 			m.transition(s, cluster.Stopped)
 			m.lostWithTarget(s, j.Target)
 		}
+		s.suspect(copies...)
 		j.addReason(reason.New(whyNodeDown, m.nodeName(j.Target)))
 		m.finish(s, cluster.TargetDead)
 		m.considerLater(s)
@@ -151,6 +153,7 @@ func (m *Manager) arrived(s *service) {
 	}
 	m.note(j.Node, "notice", "Migration of %s to %s completed", s.name, m.nodeName(j.Target))
 	m.adopt(s, j.Target)
+	s.suspect(copies...)
 	m.finish(s, cluster.Success)
 }
 

@@ -12,6 +12,7 @@ import (
 
 var (
 	whyCostsQuorum   = reason.Define("costs-quorum", "without {0} the cluster would have no quorum")
+	whyOfflineNodes  = reason.Define("offline-nodes", "offline: {0}")
 	whyUnsettled     = reason.Define("unsettled", "{0} is {1}")
 	whyUpdating      = reason.Define("updating", "a configuration update is in progress")
 	whyInMaintenance = reason.Define("in-maintenance", "maintenance mode is on")
@@ -72,7 +73,7 @@ func (m *Manager) clusterObstacles(id cluster.NodeID) (list obstacles) {
 	counted := m.tally(m.conf, m.online()).Enough()
 	if !counted || !m.quorateAlone(staying) {
 		passing := counted && m.quorateAlone(m.nodesWhere((*node).mayStay).Without(id))
-		list = append(list, obstacle{why: reason.New(whyCostsQuorum, m.nodeName(id)), passing: passing})
+		list = append(list, obstacle{why: m.quorumCost(id), passing: passing})
 	}
 	for _, other := range m.nodeIDs() {
 		if state := m.node(other).unsettled(); state != "" {
@@ -86,6 +87,16 @@ func (m *Manager) clusterObstacles(id cluster.NodeID) (list obstacles) {
 		list = append(list, obstacle{why: reason.New(whyInMaintenance)})
 	}
 	return list
+}
+
+// quorumCost explains that the cluster needs a node's vote, and names the nodes whose votes are missing.
+func (m *Manager) quorumCost(id cluster.NodeID) reason.Reason {
+	why := reason.New(whyCostsQuorum, m.nodeName(id))
+	offline := m.nodesWhere(func(n *node) bool { return n.down() || n.victim() }).Without(id)
+	if len(offline) == 0 || m.protocol < featureNameOffline {
+		return why
+	}
+	return reason.New(whyAside, why, reason.New(whyOfflineNodes, m.names(offline)))
 }
 
 // unsettled names the change that a node is going through, or returns "".

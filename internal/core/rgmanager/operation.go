@@ -192,6 +192,15 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	}
 }
 
+// besideMigration returns the nodes that may run a migrating VM, other than its source and target. The result of
+// the migration proves nothing about them.
+func (m *Manager) besideMigration(s *service) cluster.NodeIDs {
+	if m.protocol < featureKeepCopies {
+		return nil
+	}
+	return s.MayRun.Without(s.Job.Node).Without(s.Job.Target)
+}
+
 // resumeJob continues a job whose operation was interrupted when the node's cmand died. `runs` is true if
 // the service is running on that node.
 func (m *Manager) resumeJob(s *service, runs bool) {

@@ -8,6 +8,13 @@ const (
 	NewestProtocol = 13 // release 0.6.0
 )
 
+// The features of protocol 13 that correct what the manager concludes and reports.
+const (
+	featureKeepCopies  = 13 // the end of a migration rules out no third node
+	featureIdleGuests  = 13 // fault_fencing spares an idle guest on other storage, and records each guest that it ends
+	featureNameOffline = 13 // a reboot that would cost quorum names the nodes that are offline
+)
+
 // The features of protocol 13 for nodes that lose contact with each other.
 const (
 	featureAbsence   = 13 // members that hung need the same proof as ones that have started
