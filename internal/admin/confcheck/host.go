@@ -82,6 +82,7 @@ func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) co
 		faults = append(faults, doc.FaultAt(conf.Advice, "cluster", "name", c.Name,
 			"this host has no "+h.Watchdog+", so only a fence device can reset it if it hangs; load a watchdog driver, such as softdog"))
 	}
+	faults = append(faults, missingKey(doc, c, now)...)
 	_, found := os.Stat(h.Key)
 	_, waits := os.Stat(h.Key + conf.PendingKeySuffix)
 	if exposure := c.Exposure(found == nil, waits == nil); exposure != "" {
