@@ -54,6 +54,10 @@ type Config struct {
 
 	// RememberState keeps the effect of enable, disable, freeze, drain and lock when all nodes reboot.
 	RememberState bool
+	// StartGuard installs the libvirt hook of package startguard.
+	StartGuard bool
+	// BusyTimeout is how long a drain or a shutdown waits for busy VMs.
+	BusyTimeout time.Duration
 	// ShutdownPolicy determines what happens to a node's services when its host shuts down or reboots; the
 	// default is stop. ShutdownTimeout limits the time for migrating them away; the default is 300 s. Both
 	// are Fangnetz extensions: <rm shutdown_policy shutdown_timeout>.

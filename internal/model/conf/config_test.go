@@ -73,6 +73,7 @@ func TestArticle(t *testing.T) {
 		WatchdogTimeout:    10 * time.Second,
 		ShutdownPolicy:     "stop",
 		ShutdownTimeout:    5 * time.Minute,
+		BusyTimeout:        time.Hour,
 		Secrets:            got.Secrets, // TestSecretsAreHidden
 	}
 	// The id by hand: FNV-1a of the name, folded.
@@ -120,6 +121,7 @@ func TestEverySettingIsRead(t *testing.T) {
 		ShutdownPolicy:     "migrate",
 		ShutdownTimeout:    90 * time.Second,
 		ShutdownTimeoutSet: true,
+		BusyTimeout:        time.Hour,
 		Services: []Service{
 			{Type: "vm", Name: "v", Resources: []string{"vm:v"}, Exclusive: 1, Recovery: "relocate", MaxRestarts: 3, RestartExpire: 5 * time.Minute,
 				Depend: "vm:w", DependMode: "soft", Priority: 4, VM: &VM{XMLFile: "/x", Path: "/p", Snapshot: "/s", Migrate: "pause",

@@ -25,6 +25,8 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 		r.warn(rm, "disabled", "the resource manager is disabled: no service is started or recovered until you remove the attribute")
 	}
 	r.flag(rm, "remember_state", &c.RememberState)
+	r.flag(rm, "start_guard", &c.StartGuard)
+	r.wholeSeconds(rm, "busy_timeout", &c.BusyTimeout)
 	c.Placement = r.placement(rm)
 	var shutdown time.Duration
 	if r.ticks(rm, "shutdown_timeout", time.Second, 1, &shutdown); shutdown > 0 {

@@ -178,6 +178,8 @@ var rmRules = []Rule{
 				"A guest that its watchdog paused is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times.", Extension},
 			{"fault_fencing", Flag, "", "0", "Extends fault_timeout to disk requests that hang and to a QEMU that cannot be destroyed. The node's healthy VMs are migrated, " +
 				"and then the node is fenced. Nodes are fenced one at a time, and never at the cost of quorum or of a guest that has nowhere to go.", Extension},
+			{"start_guard", Flag, "", "0", "Install a libvirt hook on each node that refuses to start a managed VM where the cluster does not allow it.", Extension},
+			{"busy_timeout", Number, "s", "3600", "Time for which a drain or a shutdown waits for a VM that has a libvirt job, frozen file systems or a hold.", Extension},
 			{"failback_delay", Number, "s", "0", "Time for which a node that failed must be a member before services fail back to it. The time also begins when its storage or uplink works again.", Extension},
 		},
 		Other: "status_child_max transition_throttling statusmax"},
