@@ -78,6 +78,9 @@ type jsonService struct {
 	Size             cluster.Size   `json:"size,omitzero"`
 	Suspended        bool           `json:"suspended,omitempty"`
 	PendingMove      *jsonMove      `json:"pending_move,omitempty"`
+
+	Busy     string            `json:"busy,omitempty"`
+	DiskMove *cluster.DiskMove `json:"disk_move,omitempty"`
 }
 
 type jsonMove struct {
@@ -207,7 +210,8 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 				}
 				d.Services = append(d.Services, jsonService{s.Name, s.State.String(), int(s.State), append([]string{}, s.Flags.Names()...),
 					name(s.Owner), s.Owner, name(s.LastOwner), s.LastOwner, s.Restarts, s.LastTransition, append([]string{}, memberNames(st, s.DuplicateOn)...),
-					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended, move})
+					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended, move,
+					s.Busy, s.DiskMove})
 			}
 		}
 	}

@@ -81,7 +81,9 @@ func service(a rgmanager.Action) string {
 
 // end completes an action on the simulated host and passes its result to the manager.
 func (w *World) end(a rgmanager.Action) {
-	w.now += 10
+	if w.now += 10; w.refusesBusy(a) {
+		return
+	}
 	h := w.hosts.Host(a.Node())
 	switch a := a.(type) {
 	case rgmanager.Probe:
@@ -201,7 +203,7 @@ func (w *World) probed(a rgmanager.Probe) rgmanager.Probed {
 func (w *World) found(a rgmanager.Find) rgmanager.Found {
 	h, ev := w.hosts.Host(a.On), rgmanager.Found{Node: a.On, At: w.now}
 	for _, q := range a.Services {
-		ev.Services = append(ev.Services, rgmanager.FindResult{Op: q.Op, Running: h.Runs[q.Service] != nil,
+		ev.Services = append(ev.Services, rgmanager.FindResult{Op: q.Op, Running: h.Runs[q.Service] != nil, Emigrated: h.HasEmigrated(q.Service),
 			Error: errorText(h.How("find", q.Service).Do(nil)), Definition: w.definition(h, q.Service)})
 	}
 	return ev

@@ -28,6 +28,9 @@ type World struct {
 
 	Starts map[string]int // number of starts by service, excluding migrations
 
+	// Written counts the disk writes of each VM, by service. Content is the latest write in each image.
+	Written, Content map[string]int
+
 	tpmWrites int
 
 	hosts    map[cluster.NodeID]*Host
@@ -48,6 +51,10 @@ type Host struct {
 	CPU         string   // the CPU model; empty if unknown
 	Passthrough []string // the VMs that use host-passthrough, sorted
 
+	images    map[string]string // see ImageOf
+	emigrated map[string]bool
+	moves     map[string]*diskJournal
+
 	broken map[string][]string // the affected VMs, by broken host resource (a key of `needs`)
 	w      *World
 	watch  func(cluster.VMEvent)
@@ -58,9 +65,10 @@ type Run struct {
 	Since       int64 // time at which it began to run on this host
 	Manual      bool  // started manually, without the cluster's knowledge
 	Health      cluster.Health
-	Idle        bool // the guest makes no disk requests
-	Hidden      bool // its outstanding requests show only in a drain
-	Plain, Deep int  // numbers of status checks so far, without and with status_program
+	Job         string // describes its libvirt job, such as a backup
+	Idle        bool   // the guest makes no disk requests
+	Hidden      bool   // its outstanding requests show only in a drain
+	Plain, Deep int    // numbers of status checks so far, without and with status_program
 }
 
 // NewWorld returns a World without hosts. By default, all hosts can reach each other and the time is 0.
@@ -68,6 +76,7 @@ func NewWorld() *World {
 	return &World{
 		Begins: func(*Host, string, *Run) {}, Ends: func(*Host, string) {},
 		Reaches: func(*Host, *Host) bool { return true }, Now: func() int64 { return 0 },
+		Written: map[string]int{}, Content: map[string]int{},
 		Starts: map[string]int{}, hosts: map[cluster.NodeID]*Host{}, injected: map[operation]Outcome{},
 	}
 }
@@ -77,6 +86,7 @@ func (w *World) Host(id cluster.NodeID) *Host {
 	h := w.hosts[id]
 	if h == nil {
 		h = &Host{ID: id, Runs: map[string]*Run{}, Incoming: map[string]int{}, Defined: map[string]bool{}, TPM: map[string]int{}, broken: map[string][]string{}, w: w}
+		h.images, h.emigrated, h.moves = map[string]string{}, map[string]bool{}, map[string]*diskJournal{}
 		w.hosts[id] = h
 	}
 	return h
@@ -119,6 +129,7 @@ func (h *Host) Begin(name string, r Run) {
 	if r.Since = h.w.Now(); r.Health == (cluster.Health{}) {
 		r.Health.OK = true
 	}
+	delete(h.emigrated, name)
 	h.w.Begins(h, name, &r)
 	h.Defined[name], h.Runs[name] = true, &r
 }
@@ -136,5 +147,7 @@ func (h *Host) End(name, reason string) cluster.VM {
 func (h *Host) PowerOff() {
 	clear(h.Runs)
 	clear(h.Incoming)
+	clear(h.emigrated)
+	clear(h.moves)
 	h.MutedUntil = 0
 }

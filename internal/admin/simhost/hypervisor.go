@@ -131,8 +131,12 @@ func (h *Host) RequestFault(service string, q cluster.DiskQuery) (_ cluster.Faul
 // StartFrom starts a VM from its record (stored definition and state), after the simulated delay.
 func (h Hypervisor) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	h.w.pass()
-	found, _ := h.Locate(ctx, svc, image(svc.FullName())) // Locate never fails
-	if err := record.Storage.Check(image(svc.FullName()), found); err != nil {
+	disk := image(svc.FullName())
+	for _, d := range record.Disks {
+		disk = d.Source
+	}
+	found, _ := h.Locate(ctx, svc, disk) // Locate never fails
+	if err := record.Storage.Check(disk, found); err != nil {
 		return fmt.Errorf("%w: %w", err, cluster.ErrUnstarted)
 	}
 	return h.Host.Start(svc.FullName(), record.Definition)
@@ -141,6 +145,11 @@ func (h Hypervisor) StartFrom(ctx context.Context, svc conf.Service, record vmre
 // Stop shuts a VM down, after the simulated delay.
 func (h Hypervisor) Stop(_ context.Context, svc conf.Service) error {
 	h.w.pass()
+	h.w.Lock()
+	if h.Runs[svc.FullName()] != nil && h.moves[svc.FullName()] != nil { // a paused guest is resumed for its shutdown
+		h.WriteDisk(svc.FullName())
+	}
+	h.w.Unlock()
 	return h.Host.Stop(svc.FullName())
 }
 
@@ -195,6 +204,8 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 		return true, ErrMuted
 	case r == nil:
 		return false, errors.New("the VM is not running on the source node")
+	case r.Job != "":
+		return true, cluster.BusyError(r.Job)
 	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil:
 		return true, errors.New("the target node cannot accept the VM")
 	case to.Unusable(name) != nil:
@@ -203,7 +214,7 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 	err = how.Do(func() {
 		delete(h.Runs, name)
 		delete(h.Defined, name)
-		to.TPM[name] = h.TPM[name]
+		to.TPM[name], to.images[name] = h.TPM[name], h.images[name]
 		delete(h.TPM, name)
 		to.Begin(name, *r)
 	})

@@ -36,7 +36,7 @@ func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord
 			local.Record = vmrecord.Record{UUID: name, Definition: definition(name), Disks: base.Disks}
 		}
 		if m.Running {
-			local.Disks = []vmrecord.Disk{{Target: "vda", Source: image(name)}}
+			local.Disks = []vmrecord.Disk{{Target: "vda", Source: h.ImageOf(name)}}
 		}
 		local.TPM = &vmrecord.State{}
 		if n := h.TPM[name]; n != 0 {
@@ -46,7 +46,7 @@ func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord
 	return local, err
 }
 
-// image returns the path of a VM's only disk.
+// image returns the path of a VM's only disk, before any disk move.
 func image(service string) string { return "/images/" + service }
 
 // Locate implements vmrecord.Host. A disk is on a share, unless the host has not mounted that.
@@ -61,7 +61,12 @@ func (h Hypervisor) Locate(_ context.Context, svc conf.Service, _ string) (vmrec
 
 // InstallState implements vmrecord.Host.
 func (h Hypervisor) InstallState(_ context.Context, svc conf.Service, r vmrecord.Record) error {
-	return h.onState("install", svc.FullName(), func() { h.TPM[svc.FullName()] = RecordedTPM(r) })
+	return h.onState("install", svc.FullName(), func() {
+		h.TPM[svc.FullName()] = RecordedTPM(r)
+		for _, d := range r.Disks {
+			h.images[svc.FullName()] = d.Source
+		}
+	})
 }
 
 // DefinitionFile implements vmrecord.Host. It returns no file, because simulated VMs are defined in libvirt.

@@ -46,7 +46,13 @@ func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
 	for _, advice := range hypervisor.Advice("/etc") {
 		log.Warn(advice)
 	}
+	guard := startGuard(p)
+	if err := guard.ForgetStarts(); err != nil {
+		log.Warn("cannot reset the start guard", "err", err)
+	}
 	return hypervisor.Open(hypervisor.Options{
+		RunDir:   p.runDir,
+		Starting: guard.Starting,
 		Node:     node,
 		StateDir: p.stateDir,
 		SSH:      &ssh.Dialer{Warn: func(text string) { log.Warn("SSH configuration: " + text) }},

@@ -148,7 +148,6 @@ func nextStart(p paths, svc conf.Service) (text string, differences []string, er
 		return text, nil, err
 	}
 	// Do not resolve symbolic links, because that could hang on storage that has not been probed.
-	unresolved := func(path string) string { return path }
-	differences, err = record.Apply(domain, unresolved)
+	differences, err = record.Apply(domain, vmrecord.Unresolved)
 	return domain.String(), differences, err
 }

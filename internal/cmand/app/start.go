@@ -16,6 +16,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/host/watchdog"
@@ -220,6 +221,8 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	}
 	o.Storage, o.Self.Storage = b.storage, &b.storageReport
 	o.Self.AlignHeartbeats = true
+	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
+	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir
 	if n.watchdog != nil {
 		o.Watchdog, o.SetDisarmed = n.watchdog, n.watchdog.setDisarmed
 		o.Self.Disarmed = isDisarmed(n.watchdog.disarmedFile)

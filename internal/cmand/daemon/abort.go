@@ -7,6 +7,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
@@ -21,14 +22,14 @@ type abort struct {
 	By      string // the user and node that requested the abort
 }
 
-// AbortMigration asks the source node to abort the migration of a VM. The VM keeps running there, unless
+// AbortMigration asks the source node to abort the migration or disk move of a VM. The VM keeps running there, unless
 // the migration has already completed. The reply to the original migration request reports the outcome.
 func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	var source cluster.NodeID
 	by := server.Caller(ctx) // the user lookup can be slow, so it must not run on the loop
 	if !d.query(ctx, func() {
 		by = d.userAtNode(by)
-		if m := d.core.Manager(); m != nil && m.Moving(service) {
+		if m := d.core.Manager(); m != nil && (m.Moving(service) || m.DiskMove(service).Active()) {
 			r, _ := m.Ownership(service)
 			source = r.Owner
 		}
@@ -39,9 +40,7 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	switch source {
 	case 0:
 	case d.self:
-		if !d.query(ctx, func() { problem = d.abortHere(service, by) }) {
-			return errStopping
-		}
+		problem = d.abortHere(ctx, service, by)
 	default:
 		problem = d.askMember(ctx, source, abortTime, func(q *question) unreplicated { return unreplicated{Abort: &abort{*q, service, by}} }).Problem
 	}
@@ -51,15 +50,28 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	return nil
 }
 
-// abortHere cancels a migration from this node. It returns the reason if that is not possible, and "" on
-// success. It runs on the event loop.
-func (d *Daemon) abortHere(service, by string) (problem string) {
-	for t, cancel := range d.cancels {
-		if a, ok := t.Action.(rgmanager.Migrate); ok && a.Service == service {
-			d.log.Info("aborting a migration", "service", service, "by", by)
-			cancel(fmt.Errorf("%w by %s", cluster.ErrMigrationAborted, by))
-			return ""
+// abortHere cancels a disk move on this node, or a migration from it. It returns the reason if that is not
+// possible, and "" on success.
+func (d *Daemon) abortHere(ctx context.Context, service, by string) string {
+	problem, cause := errStopping.Message, fmt.Errorf("%w by %s", cluster.ErrMigrationAborted, by)
+	d.runOnLoop(ctx, func() []local.Effect {
+		effects, aborted := d.core.AbortDiskMove(time.Now(), service, cause.Error())
+		for t, cancel := range d.cancels {
+			if a, ok := t.Action.(rgmanager.Migrate); ok && a.Service == service {
+				d.log.Info("aborting a migration", "service", service, "by", by)
+				cancel(cause)
+				aborted = true
+			}
 		}
-	}
-	return service + " is no longer being migrated"
+		switch m := d.core.Manager(); {
+		case aborted:
+			problem = ""
+		case m != nil && m.DiskMove(service).Active():
+			problem = service + " is already switching to its new image"
+		default:
+			problem = service + " is no longer being migrated"
+		}
+		return effects
+	})
+	return problem
 }

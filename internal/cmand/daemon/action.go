@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/sys/wait"
 )
 
 // carryOut performs one effect that local.Core has requested, such as sending a message or starting a task.
@@ -30,7 +31,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.changed()
 	case *local.Task:
 		switch e.Action.(type) {
-		case local.Poll, local.CheckReachable, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords, rgmanager.Inquire:
+		case local.Poll, local.ProbeBusy, local.DiskStep, local.CheckReachable, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords, rgmanager.Inquire:
 			// These tasks are too frequent to log.
 		default:
 			if !rgmanager.Quiet(e.Action) {
@@ -61,6 +62,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	case local.ConfigActivated:
 		d.keepConfig(&d.files)
 		d.monitor.RecheckAll()
+		wait.Wake(d.startGuard.changes)
 		d.remeasure()
 		d.reconfiguring.run(&d.files, func() {
 			if err := d.o.Reconfigure(ctx, e.Conf, e.Expected); err != nil {
@@ -97,7 +99,7 @@ func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	d.wg.Go(func() {
 		defer cancel(nil)
 		end := d.perform(inner, t)
-		if done, ok := end.(rgmanager.Done); ok && done.Error != "" {
+		if done, ok := end.(rgmanager.Done); ok && done.Error != "" && done.Busy == "" {
 			d.recheckAfter(ctx, t.Action)
 		}
 		d.runOnLoop(ctx, func() []local.Effect {

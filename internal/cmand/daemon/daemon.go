@@ -20,12 +20,14 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/wait"
 )
 
 // Channel delivers messages and membership changes to all nodes in the same order (package corosync).
@@ -75,6 +77,15 @@ type Hypervisor interface {
 	DiskFault(ctx context.Context, name string, q cluster.DiskQuery) (_ cluster.Fault, detail string)
 	// DisksActive reports whether the latest calls of DiskFault have seen the guest complete a request.
 	DisksActive(name string) bool
+	// Busy describes a VM's libvirt job or frozen file systems, or returns "". EndJobs ends them.
+	Busy(ctx context.Context, name string) (string, error)
+	EndJobs(ctx context.Context, name string)
+	// Emigrated reports whether another tool has migrated a VM that does not run here off this node.
+	Emigrated(ctx context.Context, name string) bool
+	// CopyDisk, SwitchDisk and EndDiskMove are the steps of a disk move; see local.DiskStep.
+	CopyDisk(ctx context.Context, name string, mv cluster.DiskMove, progress func(percent int)) error
+	SwitchDisk(ctx context.Context, name string, mv cluster.DiskMove) error
+	EndDiskMove(ctx context.Context, name string, mv cluster.DiskMove, recorded string) (cluster.DiskMoveEnd, error)
 	// Watch calls f for every change until ctx ends.
 	Watch(ctx context.Context, f func(cluster.VMEvent)) error
 }
@@ -179,6 +190,12 @@ type Options struct {
 	Observer Observer
 	// Persister defines a VM in libvirt before it is released. If it is nil, a running VM cannot be released.
 	Persister Persister
+	// DiskMover checks disk moves. If it is nil, they are refused.
+	DiskMover DiskMover
+	// StartGuard is the libvirt hook. If it is nil, start_guard has no effect.
+	StartGuard *startguard.Guard
+	// LibvirtStatus is the directory in which libvirt describes its running domains. It may be empty.
+	LibvirtStatus string
 	// Rebooter runs the upgrade hooks and reboots this host. If it is nil, a rolling reboot stops at this node.
 	Rebooter Rebooter
 	// Override opens the pipe of fence_ack_manual; see OpenPipe. If it is nil, there is no pipe.
@@ -199,6 +216,9 @@ type Daemon struct {
 	examiner
 	observer
 	releaser
+	holder
+	diskMoves
+	startGuard
 
 	o            Options
 	executor     Executor
@@ -265,6 +285,11 @@ func New(o Options, config string) *Daemon {
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
+	use := newDiskTracker(o, self, d.executor.Records)
+	d.holder = holder{link: l, dir: filepath.Join(o.RunDir, "holds"), disks: o.DiskMover}
+	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use}
+	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, libvirt: o.Hypervisor, changes: make(chan struct{}, 1)}
+	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	if o.Sizer != nil {
@@ -277,6 +302,7 @@ func New(o Options, config string) *Daemon {
 // changed on this node. It does not block, and any goroutine may call it.
 func (d *Daemon) RecheckVM(service string) {
 	d.monitor.Recheck(service)
+	wait.Wake(d.startGuard.changes)
 	d.remeasure()
 }
 
@@ -309,6 +335,13 @@ func (d *Daemon) StandIn() (s local.StandIn, config string, ok bool) {
 func (d *Daemon) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)
 	d.executor.Progress = func(m cluster.Migration) { d.broadcastProgress(inner, m) }
+	d.executor.DiskProgress = func(service string, percent int) { d.query(inner, func() { d.core.SetDiskProgress(service, percent) }) }
+	for _, hold := range d.inherited {
+		go d.followHold(hold)
+	}
+	if d.o.StartGuard != nil {
+		d.files.Go(func() { d.keepGuard(inner) })
+	}
 	d.wg.Go(func() { d.sender(inner) })
 	d.wg.Go(func() { d.watch(inner) })
 	d.files.Go(func() { d.begun(inner) })

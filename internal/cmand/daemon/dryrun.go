@@ -52,7 +52,10 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 	p.conf = m.Conf()
 	try := m.TryInTurn(p.refuse)
 	for i, request := range requests {
-		p.warnings = nil
+		p.warnings, p.requested = nil, request.Verb == cluster.Migrate || request.Verb == cluster.Rebalance
+		if p.rival = ""; request.Verb == cluster.Enable {
+			p.enabled, p.rival = request.Service, m.DiskRival(request.Service, h.diskRivals(ctx, p.conf, request.Service))
+		}
 		result, owner, t := try(request)
 		t.Warnings = append(t.Warnings, p.warnings...)
 		answers[i] = wire.Answer{Result: result, Owner: owner, Problem: t.Problem, DryRun: &t}
@@ -128,6 +131,10 @@ type preview struct {
 	answers  map[cluster.NodeID]answer
 	fits     map[cluster.NodeID]answer // the reports about the hardware of running guests
 	warnings []string
+	// requested is set if a busy VM fails the migration, instead of delaying it.
+	requested bool
+	// rival is why the VM `enabled` cannot start beside another one, or "".
+	enabled, rival string
 }
 
 // refuse collects the warnings about an operation, and returns why the operation would fail, or "" if no
@@ -135,12 +142,19 @@ type preview struct {
 func (p *preview) refuse(a rgmanager.Action) string {
 	switch a := a.(type) {
 	case rgmanager.Start:
-		p.report(a.Service, a.On, "")
+		if p.report(a.Service, a.On, ""); a.Service == p.enabled {
+			return p.rival
+		}
 	case rgmanager.Migrate:
 		source := p.report(a.Service, a.On, p.conf.NodeName(a.To))
 		target, fit := p.report(a.Service, a.To, ""), cmp.Or(p.fits[a.To].Ready, &readiness.Report{})
 		for _, text := range readiness.GuestWarnings(a.Service, source, target, *fit) {
 			p.warn(a.Service, a.To, text)
+		}
+		if busy := source.Problems[a.Service].Summary(readiness.Busy); busy != "" && p.requested {
+			return busy
+		} else if busy != "" {
+			p.warn(a.Service, a.On, "the move would wait, because "+busy)
 		}
 		return readiness.MigrationProblem(a.Service, source, target)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
@@ -35,6 +36,8 @@ type Executor struct {
 	Log          func(text string, args ...any)          // logs routine messages
 	Warn         func(text string, args ...any)          // logs problems
 	Health       Health                                  // if nil, storage is not probed
+	DiskProgress func(service string, percent int)       // called frequently during the copy of a disk
+	guard        *startGuard                             // if nil, the disks of other VMs are not checked
 	meter        *meter                                  // if nil, node and VM sizes are not measured
 	vmLead       time.Duration                           // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }
@@ -45,7 +48,14 @@ const findTime = 10 * time.Second
 // Execute runs t and returns its result for Core.Ended, which adds the time and the sender. The result is
 // nil if there is nothing to report, for example because a probe failed or ctx was canceled.
 func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
+	if refusal := x.refuseBusy(ctx, t); refusal != nil {
+		return refusal
+	}
 	switch a := t.Action.(type) {
+	case local.ProbeBusy:
+		return x.probeBusy(ctx, a)
+	case local.DiskStep:
+		return x.diskStep(ctx, a)
 	case rgmanager.Probe:
 		return x.probe(ctx, a, t)
 	case local.Poll:
@@ -259,12 +269,17 @@ func (x *Executor) poll(ctx context.Context, a local.Poll, c *conf.Config) rgman
 	seen := local.Polled{Services: x.services()}
 	if a.VM == "" {
 		seen.VMs, seen.Err = x.listVMs(ctx, c)
-		return seen
+	} else if m, found, err := x.Hypervisor.VM(ctx, a.VM); found {
+		seen.VMs = map[string]cluster.VM{a.VM: m}
+	} else {
+		seen.Err = err
 	}
-	m, found, err := x.Hypervisor.VM(ctx, a.VM)
-	seen.VMs, seen.Err = map[string]cluster.VM{}, err
-	if found {
-		seen.VMs[a.VM] = m
+	for i := range c.Services {
+		svc := &c.Services[i]
+		polled := svc.VM != nil && seen.Err == nil && cmp.Or(a.VM, svc.Name) == svc.Name
+		if polled && !seen.VMs[svc.Name].Running && x.Hypervisor.Emigrated(ctx, svc.Name) {
+			seen.Emigrated = append(seen.Emigrated, svc.FullName())
+		}
 	}
 	return seen
 }
@@ -279,6 +294,10 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
 	vms, err := x.queriedVMs(ctx, a, c)
+	var unmanaged []diskuse.VM
+	if x.guard != nil {
+		unmanaged = x.guard.use.Unmanaged(ctx, c)
+	}
 	var ev rgmanager.Found
 	ev.Measurement = x.measureForStart(ctx, c, func(service string) bool {
 		return slices.ContainsFunc(a.Services, func(q rgmanager.FindQuery) bool { return q.Service == service })
@@ -302,8 +321,16 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 				break
 			}
 			seen.Running, seen.Defined = m.Running, m.Defined
-			if m.Incoming() {
+			switch {
+			case m.InTransition() && m.Reason == "migrating":
 				seen.Running, seen.Error = false, "the VM is being migrated"
+			case m.InTransition():
+				seen.Starting = true
+			case !m.Running:
+				seen.Emigrated = x.Hypervisor.Emigrated(ctx, svc.Name)
+			}
+			if len(unmanaged) > 0 {
+				seen.DiskUser = x.guard.use.UserAmong(ctx, c, svc, unmanaged)
 			}
 		}
 		ev.Services = append(ev.Services, seen)
@@ -332,6 +359,11 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 	}
 	if err := x.gate(ctx, a.Service); err != nil {
 		return err
+	}
+	if x.guard != nil {
+		if err := x.guard.checkDisks(ctx, t.Conf, a.Service); err != nil {
+			return err
+		}
 	}
 	return x.startVM(ctx, *svc, a, t.Conf)
 }

@@ -10,6 +10,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 const (
@@ -24,6 +25,8 @@ const (
 type healthChecks struct {
 	*link
 	monitor *health.Monitor
+	// diskRivals returns the services that have a disk of a VM.
+	diskRivals func(ctx context.Context, c *conf.Config, service string) []string
 	// awaitsHook holds true for each VM that lacked a disk at the last check of its migration's target, which a
 	// libvirt hook there may supply.
 	awaitsHook sync.Map

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -28,6 +29,9 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 		ctx, cancel = context.WithTimeout(ctx, a.Within)
 		defer cancel()
 	}
+	if a.Force {
+		x.Hypervisor.EndJobs(ctx, svc.Name)
+	}
 	began := time.Now()
 	var told time.Time
 	var last cluster.Progress
@@ -47,6 +51,9 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 	}
 	end := done(err)
 	end.Running, end.Unstarted = here, err != nil && last.Processed == 0 && ctx.Err() == nil
+	if busy, ok := errors.AsType[cluster.BusyError](err); ok && here && !a.Force {
+		end.Busy = string(busy)
+	}
 	return end
 }
 

@@ -86,7 +86,7 @@ func (h *healthChecks) CheckNow(ctx context.Context, service string, nodes clust
 }
 
 // checkBeforeRelocation has the nodes that a requested relocation concerns check the VM, so that the manager
-// decides on fresh reports. It returns a reason if the owner would keep the locks on the VM's storage, because
+// decides on fresh reports. It returns a reason if the VM is busy, or if the owner would keep the locks on the VM's storage, because
 // the relocation would then only restart the VM on the same node.
 func (h *healthChecks) checkBeforeRelocation(ctx context.Context, a wire.Action) string {
 	if a.Verb != cluster.Relocate || !strings.HasPrefix(a.Service, "vm:") {
@@ -101,12 +101,12 @@ func (h *healthChecks) checkBeforeRelocation(ctx context.Context, a wire.Action)
 		}
 		for _, id := range h.core.View().Members {
 			if leaves := owner != 0 && owner != a.Target; leaves && (a.Target == 0 || id == a.Target || id == owner) {
-				questions[id] = health.Question{Services: []string{a.Service}}
+				questions[id] = health.Question{Services: []string{a.Service}, MigrateTo: map[string][]string{a.Service: {}}}
 			}
 		}
 	})
 	if report := h.askChecks(ctx, checkTime, questions)[owner].Ready; report != nil {
-		return report.Problems[a.Service].Summary(readiness.RelocationBlocker)
+		return report.Problems[a.Service].Summary(readiness.RelocationBlocker, readiness.Busy)
 	}
 	return ""
 }

@@ -27,6 +27,8 @@ type unreplicated struct {
 	Reboot       *question            `json:",omitempty"`          // asks what the node knows about its own reboot
 	Addresses    *vmQuestion          `json:",omitempty"`          // asks for the IP addresses of a VM
 	Persist      *vmQuestion          `json:",omitempty"`          // asks to define a transient VM in libvirt, before it is released
+	MoveDisk     *moveQuestion        `json:",omitempty"`          // asks the owner to begin a disk move
+	DiskTarget   *targetQuestion      `json:",omitempty"`          // asks what is at the target of a disk move
 	Answer       *answer              `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep      *keyStep             `json:",omitempty"`
 	KeyDone      *keyDone             `json:",omitempty"`
@@ -57,6 +59,8 @@ type answer struct {
 	Reboot    *cluster.RebootFacts `json:",omitempty"` // answers unreplicated.Reboot
 	Addresses cluster.VMAddresses  `json:",omitempty"` // answers unreplicated.Addresses
 	Running   bool                 `json:",omitempty"` // answers unreplicated.Persist
+	Move      *wire.DiskMoveAnswer `json:",omitempty"` // answers unreplicated.MoveDisk
+	Target    *cluster.DiskTarget  `json:",omitempty"` // answers unreplicated.DiskTarget
 	Problem   string               `json:",omitempty"` // why the request failed
 }
 
@@ -125,9 +129,16 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	if q := what.Reboot; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerRebootFacts(ctx, *q) })
 	}
+	if q := what.MoveDisk; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerMove(ctx, *q) })
+	}
+	if q := what.DiskTarget; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerTarget(ctx, *q) })
+	}
 	if q := what.Abort; q != nil && q.On == d.self {
-		end := answer{ID: q.ID, Problem: d.abortHere(q.Service, q.By)}
-		d.wg.Go(func() { d.broadcastUnreplicated(ctx, unreplicated{Answer: &end}) })
+		d.wg.Go(func() {
+			d.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Problem: d.abortHere(ctx, q.Service, q.By)}})
+		})
 	}
 	if r := what.Answer; r != nil {
 		if q, ok := d.asked[r.ID]; ok && q.on == a.From {

@@ -167,6 +167,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 		return // another operation has begun since the check started
 	}
 	c.checks.silent[a.Service] = end.Err != nil
+	end.Health = c.explainPause(a.Service, end.Health)
 	if end.Err == nil && end.Health.OK && end.Health.Partial != c.replica.Manager().Services[a.Service].Partial {
 		c.multicast(rgmanager.Partial{Node: c.local, At: c.timestamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
 			Resources: end.Health.FailedResources, Failure: end.Health.Failure})

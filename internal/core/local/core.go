@@ -2,6 +2,7 @@ package local
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"fangnetz/internal/core/replica"
@@ -39,6 +40,7 @@ type Core struct {
 	hostShutdown bool      // this node leaves because the host is shutting down
 	leaveBy      time.Time // deadline for leaving; zero if there is none
 	left         int       // services on this node plus the cluster's remaining stop work, when leaveBy was set
+	evacuating   bool      // whether leaveBy allows for rgmanager.LongestEvacuation
 	released     bool      // the manager has allowed this node to leave
 	overdue      bool      // this node runs no services, and its wait for other nodes has timed out
 
@@ -73,6 +75,7 @@ type Core struct {
 	inquiries map[cluster.NodeID]rgmanager.Op // running Inquire tasks, by the node that they concern
 	checks    checks
 	records   vmRecords
+	busy      busyVMs
 	codec     *replica.Codec
 	parsed    struct { // caches the parsed configuration while there is no manager
 		text string
@@ -91,6 +94,10 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 	}
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}
 	maps.Copy(c.records.stored, self.Records)
+	c.busy = busyVMs{holds: slices.Clone(self.Holds), moves: map[string]*diskMove{}, probing: map[string]bool{}}
+	for service, mv := range self.DiskMoves {
+		c.busy.moves[service] = &diskMove{DiskMove: mv, service: service, since: now}
+	}
 	c.expected = self.Expected
 	c.contact = contact{proven: c.moment(), next: c.moment()}
 	c.heartbeatAt, c.auditAt = now.Add(replica.HeartbeatInterval), now.Add(auditTime)

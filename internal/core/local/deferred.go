@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 )
 
-// defers reports whether an effect must wait. There are two causes, and neither delays heartbeats or stops.
+// defers reports whether an effect must wait. Apart from a disk move, there are two causes, and neither delays heartbeats or stops.
 //
 // While a Persist runs, a crash would leave this node without a record of its current quorum. So no other node
 // may rely on this node's events, and this node may start nothing.
@@ -22,6 +22,9 @@ func (c *Core) defers(e Effect) bool {
 	case Cancel:
 		return c.isDeferred(e.Task)
 	case *Task:
+		if c.awaitsDiskMove(e) {
+			return true
+		}
 		switch e.Action.(type) {
 		case rgmanager.Start, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Fence, rgmanager.Unfence, rgmanager.Evict:
 			return c.persisting > 0 || c.lags()

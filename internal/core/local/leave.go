@@ -62,7 +62,8 @@ func (c *Core) setLeaveDeadline() {
 	if m != nil {
 		left += m.StopSteps() + m.Evacuations()
 	}
-	if !c.leaveBy.IsZero() && left == c.left {
+	evacuating := m != nil && m.Evacuations() > 0
+	if !c.leaveBy.IsZero() && left == c.left && evacuating == c.evacuating {
 		return
 	}
 	wait := leaveTime
@@ -78,13 +79,13 @@ func (c *Core) setLeaveDeadline() {
 				wait = max(wait, leaveTime+agentsTime)
 			}
 		}
-		if m.Evacuations() > 0 {
+		if evacuating {
 			wait += rgmanager.LongestEvacuation
 		} else if c.hostShutdown && c.Conf().ShutdownPolicy == conf.ShutdownMigrate {
 			wait += c.Conf().ShutdownTimeout
 		}
 	}
-	c.left, c.leaveBy = left, c.now.Add(wait)
+	c.left, c.evacuating, c.leaveBy = left, evacuating, c.now.Add(wait)
 }
 
 // leaveTimedOut stops a leaving daemon whose deadline has passed. A daemon that only waits for other nodes
@@ -126,7 +127,7 @@ func (c *Core) followLeaveAll(events []rgmanager.Event) {
 // timed out. It first waits until no Stop task remains, no member needs the replicated state from this node,
 // and DLM has stopped.
 func (c *Core) depart() {
-	if !c.released && !c.overdue {
+	if !c.released && !c.overdue || !c.endDiskMoves() {
 		return
 	}
 	for _, tasks := range c.work {

@@ -80,6 +80,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	if m := c.replica.Manager(); m != nil && m.ExpectedOverride != c.expected {
 		c.configActivated()
 	}
+	c.followDiskMoves(false)
 	c.requestDiskEpoch()
 	c.noteProgress()
 	c.followNodeStates(out.Events, out.Loaded)

@@ -36,6 +36,7 @@ type Polled struct {
 	rgmanager.Event                       // always nil; the result is never multicast
 	VMs             map[string]cluster.VM // by name; after an error, only the VMs that libvirt did report
 	Services        []string              // the <service>s that may run on this node
+	Emigrated       []string              // the services whose VM another tool has migrated off this node
 	Err             error
 }
 
@@ -155,6 +156,8 @@ func (c *Core) polled(t *Task, seen Polled) {
 			continue
 		}
 		switch {
+		case before.Owner == c.local && m.MissesEmigration(name) && slices.Contains(seen.Emigrated, name):
+			c.multicast(rgmanager.UnexpectedState{Node: c.local, At: c.timestamp(), Service: name, Emigrated: true})
 		case before.Started && before.Owner == c.local && !vm.Running:
 			if c.paused() {
 				continue
@@ -167,8 +170,8 @@ func (c *Core) polled(t *Task, seen Polled) {
 				reason = vm.State + ", " + vm.Reason
 			}
 			c.broken(name, before.Op, cluster.Health{Detail: reason})
-		case vm.Incoming():
-			// The VM is migrating to this node and does not run here yet.
+		case vm.InTransition():
+			// The VM does not run here yet.
 		case !m.Expects(c.local, name, vm.Running):
 			c.multicast(rgmanager.UnexpectedState{Node: c.local, At: c.timestamp(), Service: name, Running: vm.Running})
 		}

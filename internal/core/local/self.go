@@ -37,6 +37,11 @@ type Self struct {
 	RecordKey   []byte                           // the public key with which other nodes encrypt VM records for this node
 	Definitions []string                         // services with a definition that release 0.1 or 0.2 stored
 	Leftovers   []string                         // services whose outdated state is still in this node's libvirt
+
+	// Holds and DiskMoves are those that an earlier cmand has left on this host. The moves are keyed by service, and are
+	// in the phase copying or storing.
+	Holds     []Hold
+	DiskMoves map[string]cluster.DiskMove
 }
 
 // replica returns the fields that the replica needs.

@@ -37,6 +37,8 @@ type Task struct {
 	Isolated bool
 	// Stop describes the circumstances of a rgmanager.Stop.
 	Stop StopContext
+	// Yields names the VM if the task must not move it while it is busy. Busy then describes its hold or disk move.
+	Yields, Busy string
 
 	// recordLost is set if no member has the VM record that the task needs, so that waiting for it is
 	// useless.
@@ -131,6 +133,8 @@ func (c *Core) execute(a rgmanager.Action) {
 // task creates a task for an action. Queued tasks with the same key run one at a time.
 func (c *Core) task(a rgmanager.Action, key string) *Task {
 	t := &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key, Isolated: c.isolation.stopping}
+	t.Yields = yieldingService(a)
+	t.Busy = c.Busy(t.Yields)
 	if stop, ok := a.(rgmanager.Stop); ok {
 		t.Stop = c.stopContext(stop)
 	}
@@ -148,6 +152,9 @@ func (c *Core) start(t *Task) {
 // queue starts a task as soon as the earlier tasks with its key have finished. For example, a VM cannot be
 // stopped until its start has finished.
 func (c *Core) queue(t *Task) {
+	if t.Busy == "" {
+		c.abortDiskMove(t.key, "the cluster has to stop, resume or move the VM")
+	}
 	c.work[t.key] = append(c.work[t.key], t)
 	if len(c.work[t.key]) == 1 {
 		c.start(t)
@@ -257,6 +264,11 @@ func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 		}
 	case rgmanager.Resume:
 		c.recheck(a.Service)
+	case ProbeBusy:
+		c.busyProbed(a, ev)
+	case DiskStep:
+		result, _ := ev.(DiskStepped)
+		c.diskStepped(a, result)
 	case Compute:
 		if ev != nil {
 			c.applyOutput(c.replica.Finished(ev))

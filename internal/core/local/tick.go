@@ -81,6 +81,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.syncHealth()
 		c.syncDevice()
 		c.confirmStops()
+		c.followBusy()
 		c.heartbeatAt = c.nextHeartbeat()
 	}
 	if due(&c.checkAt) {

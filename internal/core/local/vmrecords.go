@@ -267,7 +267,7 @@ func (c *Core) checkRecords(listed map[string]cluster.VM) {
 // becomes the holder of its record.
 func (c *Core) followUnwatched(vm cluster.VM) {
 	ev := rgmanager.RunsUnwatched{Node: c.local, Service: "vm:" + vm.Name}
-	if vm.Running && !vm.Incoming() && c.replica.Manager().AwaitsUnwatched(ev) {
+	if vm.Running && !vm.InTransition() && c.replica.Manager().AwaitsUnwatched(ev) {
 		c.touch(ev.Service)
 		c.multicast(ev)
 	}

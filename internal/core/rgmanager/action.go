@@ -57,6 +57,8 @@ type (
 		// Guarded tells the node to do nothing, and to set Done.Unstarted, if the VM's storage hangs, because
 		// the stop would then block libvirtd. A hard stop is also skipped if libvirtd does not respond.
 		Guarded bool
+		// IfIdle tells the node to do nothing, and to set Done.Busy, if the VM is busy.
+		IfIdle bool `json:",omitempty"`
 		// For lists the nodes to which a guarded stop relocates a running VM. The node asks them to check
 		// themselves, and refuses the stop if none is fit for the VM.
 		For   cluster.NodeIDs `json:",omitempty"`
@@ -77,6 +79,8 @@ type (
 		To      cluster.NodeID
 		// Within is the timeout of the migration. 0 means that the configured timeout applies.
 		Within time.Duration
+		// Force disregards holds and ends libvirt jobs. Otherwise the node refuses a busy VM with Done.Busy.
+		Force bool `json:",omitempty"`
 	}
 
 	// Convalesce restarts the failed non-critical resources of a running service. The node answers with

@@ -236,6 +236,8 @@ func Quiet(x fmt.Stringer) bool {
 		return x.Quiet
 	case Broken:
 		return x.ProgramFailed // a failed status_program; if it causes a recovery, the recovery logs its own messages
+	case DiskMoved:
+		return x.Move.Phase == cluster.DiskCopying && x.Move.Percent > 0
 	case Resume, Impaired:
 		return true
 	}

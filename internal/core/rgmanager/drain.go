@@ -97,6 +97,8 @@ type drain struct {
 	Failed map[string]reason.Reason
 	// Overdue is set when the requests have waited joinTime for a joining member.
 	Overdue bool `json:",omitempty"`
+	// BusyOver is set when the requests have waited busy_timeout for busy VMs.
+	BusyOver bool `json:",omitempty" since:"13"`
 }
 
 // requests returns the requests that wait for a reply. d may be nil.
@@ -173,7 +175,7 @@ func (m *Manager) drainTarget(s *service, p pin, online cluster.NodeIDs) (cluste
 // answerDrains replies to the drain and undrain requests whose moves have all ended.
 func (m *Manager) answerDrains() {
 	for id, n := range m.allNodes {
-		if n.Drain == nil || m.moving(id) || m.awaitsMembers(id) {
+		if n.Drain == nil || m.moving(id) || m.awaitsMembers(id) || m.awaitsIdleVMs(id) {
 			continue
 		}
 		result := cluster.Success
@@ -191,6 +193,7 @@ func (m *Manager) endDrain(id cluster.NodeID, result cluster.Result, why string)
 	d := m.node(id).Drain
 	m.node(id).Drain = nil
 	m.stopTimer(drainTimer, id)
+	m.stopTimer(busyDrainTimer, id)
 	for _, r := range d.requests() {
 		m.do(Reply{On: r.From, ID: r.ID, Result: result, Problem: why})
 		m.addHistory(cluster.Entry{Began: d.Began, What: string(r.Verb), By: r.By, To: id, Result: result, Reason: why})

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -83,11 +84,28 @@ func (t *dryRun) step(ev Event) { t.take(t.m.Step(ev)) }
 
 // run completes operations until the request is answered or none is left.
 func (t *dryRun) run() {
-	for i := 0; t.reply == nil && len(t.todo) > 0 && i < maxSteps; i++ {
+	for i := 0; t.reply == nil && i < maxSteps; i++ {
+		if len(t.todo) == 0 {
+			if !t.awaitIdle() {
+				return
+			}
+			continue
+		}
 		next := t.todo[0]
 		t.todo = t.todo[1:]
 		t.end(next)
 	}
+}
+
+// awaitIdle lets a busy VM that delays a drain become idle, and reports whether there was one.
+func (t *dryRun) awaitIdle() bool {
+	i := slices.IndexFunc(t.m.order, t.m.delaysDrain)
+	if i >= 0 {
+		s := t.m.order[i]
+		t.Steps = append(t.Steps, fmt.Sprintf("wait for %s, which is busy: %s", s.name, s.Busy))
+		t.step(BusyChanged{Node: s.Owner, Service: s.name})
+	}
+	return i >= 0
 }
 
 func (t *dryRun) take(actions []Action) {

@@ -97,6 +97,8 @@ type (
 		// Unstarted is set if the operation failed before it had any effect, so the state of the service
 		// is unchanged.
 		Unstarted bool `json:",omitempty"`
+		// Busy is set if the operation has not begun because the VM is busy, and says with what.
+		Busy string `json:",omitempty" since:"13"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 		Quiet   bool                     `json:",omitempty"` // part of an endless retry, so not logged
@@ -186,10 +188,11 @@ type (
 	// UnexpectedState reports that a service is running on a node where the manager does not expect it (see
 	// Manager.Expects), or that it has stopped running there.
 	UnexpectedState struct {
-		Node    cluster.NodeID
-		At      Time
-		Service string
-		Running bool
+		Node      cluster.NodeID
+		At        Time
+		Service   string
+		Running   bool
+		Emigrated bool `json:",omitempty" since:"13"` // as in FindResult
 	}
 
 	// Partial reports that a service is running without some failed non-critical resources, or that all
@@ -259,6 +262,12 @@ type FindResult struct {
 	Definition Definition
 	Error      string `json:",omitempty"` // why the node could not determine whether the service runs
 	Defined    bool   `json:"-"`          // libvirt has a definition; only the sender's daemon uses this
+	// Starting qualifies Running: libvirt is starting the domain, perhaps only to receive a migration.
+	Starting bool `json:",omitempty" since:"13"`
+	// Emigrated is set if the VM's last run on the node ended with a migration that cmand did not make.
+	Emigrated bool `json:",omitempty" since:"13"`
+	// DiskUser names an unmanaged guest on the node that has the VM's UUID or one of its disks.
+	DiskUser string `json:",omitempty" since:"13"`
 }
 
 // Definition is the libvirt XML of a VM, as read on one node.
@@ -414,6 +423,7 @@ var eventTypes = []Event{
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
+	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

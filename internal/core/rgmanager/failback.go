@@ -47,6 +47,10 @@ func (m *Manager) failbackMove(s *service, id cluster.NodeID) *job {
 	if m.staysOnCPU(s, id) {
 		return nil
 	}
+	if s.Busy != "" {
+		s.Offers = s.Offers.With(id)
+		return nil
+	}
 	text, kind := "Relocating", s.moveKind()
 	if kind == migrate {
 		text = "Migrating"

@@ -35,7 +35,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && !m.node(j.Target).Drained {
 		awaitedBy = j.Target
 	}
-	if r != cluster.Success {
+	if r != cluster.Success && !j.postponed {
 		m.noteUnmoved(awaitedBy, s.name, reason.Combine(whyDetail, reason.Literal(r.String()), j.Fault))
 	}
 }

@@ -1,6 +1,8 @@
 package rgmanager
 
 import (
+	"fmt"
+
 	"fangnetz/internal/model/cluster"
 )
 
@@ -18,6 +20,10 @@ func (m *Manager) addHistory(e cluster.Entry) {
 func (m *Manager) addJobHistory(s *service, j *job, r cluster.Result, owner cluster.NodeID) {
 	if j.Kind == locateOnly && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
 		return // the owner is unchanged, and no new duplicate instance was found
+	}
+	if j.postponed {
+		m.addHistory(cluster.Entry{Service: s.name, What: "postpone", From: owner, To: j.Target, Reason: j.Fault.Summary()})
+		return
 	}
 	if j.Retry && s.State == cluster.Stopped {
 		return // a failed retry is not recorded; the service's status shows the latest cause (its incident)
@@ -54,4 +60,24 @@ func (j *job) what() string {
 		return "failback"
 	}
 	return string(j.Kind)
+}
+
+// Noted adds an entry to the history for something that one node has seen. The manager answers with a Reply.
+type Noted struct {
+	ID    string        `json:",omitempty"`
+	Entry cluster.Entry // From is the sender
+}
+
+func (Noted) kind() string { return "noted" }
+func (e Noted) String() string {
+	return fmt.Sprintf("noted %s of %s on %d", e.Entry.What, e.Entry.Service, e.Entry.From)
+}
+
+// Since returns the event's protocol version.
+func (Noted) Since() int { return featureOtherTools }
+
+func (m *Manager) noted(ev Noted) {
+	if m.addHistory(ev.Entry); ev.ID != "" {
+		m.do(Reply{On: ev.Entry.From, ID: ev.ID})
+	}
 }

@@ -34,6 +34,9 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	case s.State == cluster.Started || !m.shouldRun(s):
 		return nil
 	}
+	if s.Emigration == emigrated {
+		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: reason.New(whyEmigrated, s.name).String()}
+	}
 	if len(s.MayRun) > 0 {
 		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: "it may still be running on " + m.names(s.MayRun)}
 	}

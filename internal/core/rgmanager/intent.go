@@ -33,6 +33,7 @@ type serviceIntent struct {
 	Want        want           `json:",omitempty"`
 	Frozen      bool           `json:",omitempty"`
 	UnmanagedOn cluster.NodeID `json:",omitempty"`
+	Emigration  emigration     `json:",omitempty" since:"13"`
 }
 
 // want specifies whether a service should run.
@@ -86,7 +87,7 @@ func (m *Manager) Intent() Intent {
 }
 
 func (s *service) intent() serviceIntent {
-	i := serviceIntent{Want: s.Want, Frozen: s.Frozen && s.FrozenUntil == 0, UnmanagedOn: s.UnmanagedOn}
+	i := serviceIntent{Want: s.Want, Frozen: s.Frozen && s.FrozenUntil == 0, UnmanagedOn: s.UnmanagedOn, Emigration: s.Emigration}
 	if i.Want == wantEnabled && s.conf.Autostart {
 		i.Want = wantDefault // store the default instead, so that automatic starts cause no disk writes
 	}
@@ -103,7 +104,13 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 		return
 	}
 	if coldStart && !m.conf.RememberState {
-		i.Locked, i.Drained, i.Services = false, nil, nil
+		i.Locked, i.Drained = false, nil
+		i.Services = mapValues(i.Services, func(of serviceIntent) (kept serviceIntent) {
+			if of.Emigration != "" {
+				kept.Emigration = emigrated
+			}
+			return kept
+		})
 	}
 	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
 	m.Unwatched = maps.Clone(i.Unwatched)
@@ -115,6 +122,9 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	for _, s := range m.order {
 		of := i.Services[s.name]
 		s.wanted = wanted{Want: of.Want, Frozen: of.Frozen, UnmanagedOn: of.UnmanagedOn}
+		if m.KnowsOtherTools() {
+			s.Emigration = of.Emigration
+		}
 	}
 }
 

@@ -104,6 +104,12 @@ type job struct {
 	// AlreadyReported is set if the service runs on several nodes, and exactly these nodes were reported
 	// before. It is only used in a job of kind look.
 	AlreadyReported bool `json:",omitempty"`
+	// Emigrated and DiskUser summarize those fields of the answers in the phase finding. See FindResult.
+	Emigrated bool   `json:",omitempty" since:"13"`
+	DiskUser  string `json:",omitempty" since:"13"`
+
+	// postponed is set as the job ends, if it has found the VM busy.
+	postponed bool
 }
 
 // starts reports whether the job's purpose is to start the service, after stopping it if necessary. It
@@ -254,7 +260,8 @@ func (m *Manager) stopNow(s *service) {
 func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
 	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
-	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j)})
+	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j),
+		IfIdle: m.KnowsOtherTools() && m.yieldsToBusy(s, j)})
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s, %s on %d", j.Kind, j.Phase, j.Node) }

@@ -105,6 +105,10 @@ func (m *Manager) vacate(s *service) {
 	if m.storageHangs(s) && slices.ContainsFunc(m.order, goesFirst) {
 		return // stopping this VM can block libvirtd, so the other VMs leave first
 	}
+	if m.delaysShutdown(s) {
+		m.limitShutdownWait(id)
+		return
+	}
 	if mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id; mayMigrate && m.pinned(s, forShutdown) == unpinned {
 		if len(m.blockers(s, id)) > 0 {
 			return // the VM may have been migrating to a node that must be fenced first
@@ -157,7 +161,8 @@ func (m *Manager) evacuationLimit(n *node) time.Duration {
 // evacuates reports whether a VM is migrating, or waits to migrate, for a shutdown or for fault_fencing, and may
 // take longer than the shutdown timeout.
 func (m *Manager) evacuates(s *service) bool {
-	return s.Job != nil && s.Job.Kind == migrate && m.node(s.Owner).Policy == conf.ShutdownMigrate && m.awaitsMigrations()
+	migrates := s.Job != nil && s.Job.Kind == migrate && m.node(s.Owner).Policy == conf.ShutdownMigrate
+	return migrates && m.awaitsMigrations() || m.delaysShutdown(s)
 }
 
 // Evacuations counts the migrations for which a planned stop may have to wait up to LongestEvacuation.
@@ -175,7 +180,7 @@ func (m *Manager) evacuationOver(id cluster.NodeID) {
 		m.startTimer(min(m.conf.ShutdownTimeout, m.evacuationLimit(n)), evacuateTimer, id)
 		return
 	}
-	n.Policy = ""
+	n.Policy, n.BusyOver = "", m.KnowsOtherTools()
 	for _, s := range m.order {
 		if j := s.Job; j != nil && j.Kind == migrate && j.Phase == queued && s.Owner == id {
 			j.addReason(reason.New(whyShutdownTimeout, m.nodeName(id)))

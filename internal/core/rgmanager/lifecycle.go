@@ -67,18 +67,19 @@ var lifecycleTransitions = map[Lifecycle][]Lifecycle{
 // the node leaves those states. A timer that is not listed has another owner, such as a job or a
 // fence_node result (node.ManualFence), and is cancelled with that owner.
 var lifecycleTimers = map[purpose][]Lifecycle{
-	graceTimer:    {lost},
-	fenceTimer:    {fencePending},
-	inquiryTimer:  {awaitAck},
-	ringTimer:     {fenceClaimed},
-	outliveTimer:  {fencePending, fencing, fenceClaimed, awaitAck},
-	absenceTimer:  {fencePending, fencing, fenceClaimed, awaitAck},
-	evacuateTimer: {leaving, released},
-	departTimer:   {ready, leaving},
-	doubtTimer:    {ready},
-	failbackTimer: {ready},
-	evictTimer:    {ready},
-	unfenceTimer:  {joining, ready, leaving, released},
+	graceTimer:     {lost},
+	fenceTimer:     {fencePending},
+	inquiryTimer:   {awaitAck},
+	ringTimer:      {fenceClaimed},
+	outliveTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
+	absenceTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
+	evacuateTimer:  {leaving, released},
+	busyLeaveTimer: {leaving},
+	departTimer:    {ready, leaving},
+	doubtTimer:     {ready},
+	failbackTimer:  {ready},
+	evictTimer:     {ready},
+	unfenceTimer:   {joining, ready, leaving, released},
 }
 
 // isMember reports whether the node's cmand is a member.
@@ -152,7 +153,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	n.ConfirmedOff = to == down && !n.isMember()
 	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {
-		n.Policy, n.Until = "", 0
+		n.Policy, n.Until, n.BusyOver = "", 0, false
 	}
 	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.hasReported(), 0
 	if !n.isMember() {

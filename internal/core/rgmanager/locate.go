@@ -32,6 +32,7 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j := s.Job
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
 	j.Phase, j.Awaiting, j.RunningOn, j.Unknown = p, ids, nil, nil
+	j.Emigrated, j.DiskUser = false, ""
 	for _, id := range []cluster.NodeID{j.Node, j.Target} {
 		if n := m.node(id); p == settling && n.isMember() && !m.hasReportedService(s, id) {
 			j.Unknown = j.Unknown.With(id) // the node would not receive the query
@@ -71,7 +72,7 @@ func (m *Manager) located(s *service) {
 		m.resolveMigration(s)
 		return
 	}
-	if j.Kind == locateOnly {
+	if m.concludeEmigration(s); j.Kind == locateOnly {
 		m.finishLocateOnly(s)
 		return
 	}
@@ -106,6 +107,14 @@ func (m *Manager) located(s *service) {
 	case s.removed:
 		j.addReason(reason.New(whyRemoved))
 		m.giveUp(s, cluster.NoService)
+	case s.Emigration == emigrated:
+		j.addReason(reason.New(whyEmigrated, s.name))
+		m.giveUp(s, cluster.Failure)
+	case j.DiskUser != "":
+		j.Fault = reason.New(whyDiskInUse, j.DiskUser)
+		j.addReason(j.Fault)
+		m.failed(s, j.Node, &cluster.ResourceFailure{Resource: s.name, Operation: "start", Code: -1, Output: j.Fault.String()})
+		m.giveUp(s, cluster.Failure)
 	case m.startNodeLost(s):
 		m.transition(s, cluster.Recovering)
 		j.Phase = "" // release the slot
@@ -219,9 +228,13 @@ func (m *Manager) found(ev Found) {
 		}
 		j.Awaiting = j.Awaiting.Without(ev.Node)
 		m.updateDefinition(s, ev.Node, seen.Definition)
+		m.noteOutsiders(s, ev.Node, seen)
 		switch {
 		case seen.Error != "":
 			j.Unknown = j.Unknown.With(ev.Node)
+		case seen.Starting && m.KnowsOtherTools():
+			j.Unknown = j.Unknown.With(ev.Node)
+			s.suspect(ev.Node)
 		case seen.Running:
 			j.RunningOn = j.RunningOn.With(ev.Node)
 			s.suspect(ev.Node)

@@ -267,6 +267,22 @@ func (m *Manager) apply(ev Event) {
 		m.impaired(ev)
 	case Elapsed:
 		m.elapsed(ev)
+	default:
+		m.applyOtherTools(ev)
+	}
+}
+
+// applyOtherTools is Manager.apply for the events of featureOtherTools.
+func (m *Manager) applyOtherTools(ev Event) {
+	switch ev := ev.(type) {
+	case BusyChanged:
+		m.busyChanged(ev)
+	case DiskMoved:
+		m.diskMoved(ev)
+	case ManualStart:
+		m.manualStart(ev)
+	case Noted:
+		m.noted(ev)
 	}
 }
 

@@ -38,6 +38,7 @@ func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
 	}
 	if s.PendingMigration == nil || s.PendingMigration.To != id {
 		s.MayRun = s.MayRun.Without(id)
+		m.abandonDiskMove(s, id)
 	}
 }
 

@@ -294,6 +294,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 		}
 		m.node(id).Drain = nil
 		m.stopTimer(drainTimer, id)
+		m.stopTimer(busyDrainTimer, id)
 		m.quorumLost(id)
 	}
 	for _, s := range m.order {

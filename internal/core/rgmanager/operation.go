@@ -35,6 +35,9 @@ func (m *Manager) interrupt(s *service, why reason.Reason) {
 func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 	m.freeSlot()
 	j := s.Job
+	if m.postpone(s, ev) {
+		return
+	}
 	if ev.Error != "" {
 		j.Fault = reason.New(reason.OperationFailed, j.Phase, m.nodeName(j.Node), cause)
 		j.addReason(j.Fault)
@@ -61,6 +64,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 		m.noteRelocated(s)
 		m.transition(s, cluster.Started)
 		s.DefinedOn = j.Node
+		m.setEmigration(s, "")
 		m.finish(s, cluster.Success)
 	case cleaning, stopping:
 		if ev.Error != "" && ev.Unstarted {
@@ -180,9 +184,11 @@ func (m *Manager) afterStop(s *service) {
 func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	if s.Owner != id && s.Owner != 0 {
 		s.LastOwner, s.Impairment = s.Owner, impairment{}
+		s.endBusy()
 	}
 	m.transition(s, cluster.Started)
 	s.Owner, s.DefinedOn = id, id
+	m.setEmigration(s, "")
 	s.runsOnlyOn(id)
 	s.AwaitsCapacity = nil
 	// With Changed at 0, the service would count as never started. Without autostart, it would then not be

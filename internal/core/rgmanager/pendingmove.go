@@ -11,7 +11,7 @@ var (
 	whyReturnsAfterUndrain = reason.Define("returns-after-undrain", "will move back when {0} is undrained")
 )
 
-// pendingMove describes the drain or return that a started service waits for, or returns nil. It is for display,
+// pendingMove describes the move that a started service waits for, or returns nil. It is for display,
 // and asks the same functions as the decision.
 func (m *Manager) pendingMove(s *service, online cluster.NodeIDs) *cluster.PendingMove {
 	if !m.Quorate || s.State != cluster.Started {
@@ -21,10 +21,14 @@ func (m *Manager) pendingMove(s *service, online cluster.NodeIDs) *cluster.Pendi
 	case j != nil && j.Phase == queued && j.Drain != 0:
 		return &cluster.PendingMove{Cause: m.moveCause(j), Target: j.Target, WaitsFor: reason.New(whyAwaitsSlot).String()}
 	case j != nil:
+	case m.delaysShutdown(s):
+		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: reason.New(whyBusy, s.Busy).String()}
 	case m.node(s.Owner).Drained:
 		return &cluster.PendingMove{Cause: cluster.MoveForDrain, WaitsFor: m.drainDelay(s, online).String()}
 	case s.Home != 0 && s.Home != s.Owner && m.lists(s.Home):
 		return &cluster.PendingMove{Cause: cluster.MoveForReturn, Target: s.Home, WaitsFor: m.returnDelay(s, online).String()}
+	case len(s.Offers) > 0:
+		return &cluster.PendingMove{Cause: cluster.MoveForFailback, Target: m.bestOffer(s, s.Offers), WaitsFor: reason.New(whyBusy, s.Busy).String()}
 	}
 	return nil
 }

@@ -46,6 +46,7 @@ const (
 	pinOwnerAbsent
 	pinOwnerUnreported
 	pinOwnerLacksLibvirt
+	pinGuestBusy
 )
 
 // pins lists the conditions that block each cause. The first one that holds is reported, so the order is part of the
@@ -55,16 +56,17 @@ const (
 //     every failback, which is optional. Manager.rebalanceMove ends a rebalance for it.
 //   - A shutdown cannot wait, so neither a lock nor maintenance mode blocks it. Manager.vacateNode skips frozen services.
 //   - A rebalance must not disturb a guest, so it uses only migrations that do not pause it.
+//   - A failback and a shutdown wait for a busy VM only if they would move it, so they check that last.
 var pins = [...][]pin{
 	forDrain: {pinMaintenance, pinBusy, pinNotStarted, pinDependencyLost, pinFrozen, pinDuplicate, pinStorageHangs,
-		pinSparedGuest, pinLockedRelocation, pinOwnerAbsent},
+		pinSparedGuest, pinLockedRelocation, pinOwnerAbsent, pinGuestBusy},
 	forReturn: {pinMaintenance, pinBusy, pinNotStarted, pinDependencyLost, pinDependencyBusy, pinFrozen, pinDuplicate,
-		pinLockedRelocation, pinStorageHangs},
+		pinLockedRelocation, pinStorageHangs, pinGuestBusy},
 	forFailback: {pinMaintenance, pinBusy, pinNotStarted, pinSoftDependencyLost, pinDependencyRelocates, pinFrozen, pinDuplicate,
 		pinStorageHangs, pinLocked, pinOwnerLacksLibvirt},
 	forShutdown:       {pinNotStarted, pinDependencyLost, pinDuplicate, pinStorageHangs, pinRemoved, pinCannotMigrate},
-	forRebalance:      {pinBusy, pinNotStarted, pinFrozen, pinUnlocated, pinStorageHangs, pinRemoved, pinCannotMigrate, pinMigrationPauses},
-	forRebootStop:     {pinBusy, pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs},
+	forRebalance:      {pinBusy, pinNotStarted, pinFrozen, pinUnlocated, pinStorageHangs, pinRemoved, pinCannotMigrate, pinMigrationPauses, pinGuestBusy},
+	forRebootStop:     {pinBusy, pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinGuestBusy},
 	forDependencyStop: {pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinOwnerUnreported},
 }
 
@@ -120,6 +122,8 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 		return !m.node(s.Owner).isMember()
 	case pinOwnerUnreported:
 		return !m.hasReportedService(s, s.Owner)
+	case pinGuestBusy:
+		return s.Busy != ""
 	case pinOwnerLacksLibvirt:
 		return m.awaitsLibvirt(s, s.Owner)
 	}
@@ -143,6 +147,8 @@ func (m *Manager) whyStays(s *service, p pin) reason.Reason {
 		return m.sparesGuest(s)
 	case pinLockedRelocation:
 		return reason.New(whyLockedNoMigration)
+	case pinGuestBusy:
+		return reason.New(whyBusy, s.Busy)
 	case pinOwnerAbsent:
 		return reason.New(whyUnreachable, m.nodeName(s.Owner))
 	}
@@ -162,6 +168,8 @@ func (m *Manager) whyReturnsLater(s *service, p pin) reason.Reason {
 		return reason.New(whyReturnsAfterUnfreeze)
 	case pinLockedRelocation:
 		return reason.New(whyReturnsAfterUnlock)
+	case pinGuestBusy:
+		return reason.New(whyReturnsWhenIdle, s.Busy)
 	}
 	return m.whyStays(s, p)
 }

@@ -68,7 +68,8 @@ func (m *Manager) startable(s *service) bool {
 	case cluster.Disabled, cluster.Failed, cluster.Recovering:
 		return false
 	}
-	return !s.Frozen && !m.unwanted(s) && m.dependencyMet(s) && m.awaitsRemoval(s).IsZero()
+	keptOff := s.Frozen || m.unwanted(s) || s.Emigration == emigrated
+	return !keptOff && m.dependencyMet(s) && m.awaitsRemoval(s).IsZero()
 }
 
 // rival returns the name of the first service that conflicts with s on a node because one of the two is

@@ -30,6 +30,9 @@ func (m *Manager) speak(protocol int) {
 	if protocol != 0 {
 		m.protocol = protocol
 	}
+	if !m.KnowsOtherTools() {
+		m.forgetOtherTools()
+	}
 	if m.protocol < featureAbsence {
 		m.LapsedInPlace = false
 		for _, id := range m.nodeIDs() {

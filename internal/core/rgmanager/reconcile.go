@@ -148,7 +148,7 @@ func (m *Manager) afterJob(s *service, j *job, joined cluster.NodeIDs) {
 		return
 	}
 	failedDrain := s.Owner != 0 && m.stays(s, j) && m.node(s.Owner).Drained
-	if s.Job == nil && (failedDrain || m.refusedAtHome(s, j)) {
+	if s.Job == nil && !j.postponed && (failedDrain || m.refusedAtHome(s, j)) {
 		s.StuckOn = s.Owner
 	}
 	m.promptOffers(s, joined)

@@ -18,6 +18,10 @@ func RequestID(ev Event) string {
 		return ev.ID
 	case DLMFenceRequested:
 		return ev.ID
+	case ManualStart:
+		return ev.ID
+	case Noted:
+		return ev.ID
 	case RecordRestored:
 		return ev.ID
 	case Proposed:
@@ -106,7 +110,13 @@ func (m *Manager) accept(r Request, s *service) *job {
 		m.replyNow(&r, result, s.Owner, why)
 		return nil
 	}
-	j.Request = &r
+	if j.Request = &r; s.Busy != "" && m.yieldsToBusy(s, j) {
+		m.replyNow(&r, cluster.RunsOnOriginal, s.Owner, reason.New(whyBusy, s.Busy).String())
+		return nil
+	}
+	if j.Kind == disable && s.Emigration != "" {
+		m.setEmigration(s, emigrationAccepted)
+	}
 	return j
 }
 

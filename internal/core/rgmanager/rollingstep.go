@@ -217,6 +217,9 @@ func (m *Manager) advanceTurn(t *turn) (waiting reason.Reason) {
 			t.Undrain = t.Undrain || !n.Drained
 			m.pursue(Request{By: t.By, Verb: cluster.Drain, Target: t.Node})
 		}
+		if i := slices.IndexFunc(m.order, m.delaysDrain); i >= 0 && m.order[i].Owner == t.Node {
+			waiting = reason.New(whyDetail, m.order[i].name, reason.New(whyBusy, m.order[i].Busy))
+		}
 	case cluster.RebootUpgrading:
 		switch {
 		case !m.RollingStep.Done:

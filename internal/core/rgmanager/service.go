@@ -50,6 +50,8 @@ type wanted struct {
 	FrozenUntil cluster.NodeID `json:",omitempty"`
 	// UnmanagedOn is the node where the disabled service was started manually, or 0.
 	UnmanagedOn cluster.NodeID `json:",omitempty"`
+	// Emigration is set while the VM may be running outside the cluster.
+	Emigration emigration `json:",omitempty" since:"13"`
 }
 
 // observed holds the facts that operations and probes have established.
@@ -66,6 +68,10 @@ type observed struct {
 	// Impairment is the owner's report of a VM that does not work, such as one paused by I/O errors. It is
 	// only used while the service is started.
 	Impairment impairment `json:",omitzero"`
+	// Busy is why planned moves of the started VM wait. See busy.go.
+	Busy string `json:",omitempty" since:"13"`
+	// DiskMove is the latest disk move. It is replaced, and never modified.
+	DiskMove *cluster.DiskMove `json:",omitempty" since:"13"`
 	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,
 	// "recover" if a recovery left the service stopped, and "disable" if the stop of clusvcadm -d failed.
 	StoppedBy kind `json:",omitempty"`
@@ -102,6 +108,8 @@ type activity struct {
 	LastOp Op
 	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
+	// Offers lists the nodes to which the VM fails back when it is no longer busy.
+	Offers cluster.NodeIDs `json:",omitempty" since:"13"`
 	// StuckOn is the owner from which the latest job could not drain or return the service. The move is repeated only
 	// after a request, a better health report or a change of the members.
 	StuckOn cluster.NodeID `json:",omitempty"`

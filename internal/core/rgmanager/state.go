@@ -122,6 +122,8 @@ type node struct {
 	// only used while the node is leaving, released or condemned.
 	Policy string `json:",omitempty"`
 	Until  Time   `json:",omitempty"`
+	// BusyOver is set when a leaving node no longer waits for busy VMs.
+	BusyOver bool `json:",omitempty" since:"13"`
 	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.
 	Victim victim `json:",omitzero"`
 	// ManualFence is the latest fence_node result for the node, kept until the node is confirmed down, rejoins, or

@@ -70,7 +70,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		}
 		svc.Suspended = svc.Incident != nil && s.Impairment.Fault == cluster.FaultSuspended // without an incident, the report may be old
 		m.showReadiness(&svc, s, online, anyProblems)
-		svc.PendingMove = m.pendingMove(s, online)
+		svc.PendingMove, svc.Busy, svc.DiskMove = m.pendingMove(s, online), s.Busy, s.DiskMove
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		st.Services = append(st.Services, svc)
 	}

@@ -55,6 +55,9 @@ const (
 	drainTimer       purpose = "drain"    // joinTime; owned by node.Drain
 	rollingTimer     purpose = "rolling"  // deadline of the current step of a rolling reboot
 
+	busyDrainTimer purpose = "busy drain" // busy_timeout; owned by node.Drain
+	busyLeaveTimer purpose = "busy leave" // how long a leaving node waits for busy VMs
+
 	retryTimer   purpose = "retry"   // the pause before a stopped service is started again
 	resumeTimer  purpose = "resume"  // the pause before a paused VM is resumed
 	resumedTimer purpose = "resumed" // resumeTime, after which a working VM's count of resumes is reset
@@ -133,6 +136,12 @@ func (m *Manager) elapsed(ev Elapsed) {
 		if d := m.node(w.Node).Drain; d != nil {
 			d.Overdue = true
 		}
+	case busyDrainTimer:
+		if d := m.node(w.Node).Drain; d != nil {
+			d.BusyOver = true
+		}
+	case busyLeaveTimer:
+		m.node(w.Node).BusyOver = true
 	case graceTimer:
 		m.graceOver(w.Node)
 	case fenceTimer:

@@ -33,6 +33,7 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	m.markActive(s)
 	if to != s.State {
 		s.Impairment = impairment{}
+		s.endBusy()
 	}
 	switch s.State = to; to {
 	case cluster.Starting, cluster.Started, cluster.Recovering:

@@ -15,7 +15,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 	switch {
 	case s == nil || s.Job != nil || !m.Quorate || !m.node(id).hasReported():
 		return true
-	case s.DuplicateOn.Has(id):
+	case s.DuplicateOn.Has(id), running && s.Emigration != "":
 		return false
 	case !running:
 		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
@@ -33,7 +33,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 // stopped.
 func (m *Manager) unexpectedState(ev UnexpectedState) {
 	s := m.Services[ev.Service]
-	if s == nil || m.Expects(ev.Node, ev.Service, ev.Running) {
+	if emigrates := ev.Emigrated && m.MissesEmigration(ev.Service); !emigrates && m.Expects(ev.Node, ev.Service, ev.Running) {
 		return
 	}
 	if ev.Running {

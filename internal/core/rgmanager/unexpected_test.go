@@ -1,6 +1,10 @@
 package rgmanager
 
-import "testing"
+import (
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+)
 
 // A manual migration there and back can leave the other node in MayRun, which blocks clusvcadm -M.
 func TestSuspectedNodeReportsAbsence(t *testing.T) {
@@ -13,5 +17,22 @@ func TestSuspectedNodeReportsAbsence(t *testing.T) {
 	s.MayRun = s.MayRun.With(other)
 	if m.Step(UnexpectedState{Node: other, Service: s.name}); s.Job == nil || s.Job.Kind != locateOnly {
 		t.Errorf("job %v; want a search on all nodes", s.Job)
+	}
+}
+
+// The target of a virsh migrate lists the domain while its QEMU is still starting.
+func TestStartingDomainIsNoDuplicate(t *testing.T) {
+	for _, starting := range []bool{true, false} {
+		m := large(t, 2, 1)
+		s := m.order[0]
+		owner, other := s.Owner, m.answering().Without(s.Owner)[0]
+		m.Step(UnexpectedState{Node: other, Service: s.name, Running: true})
+		op := s.Job.Op
+		for _, id := range []cluster.NodeID{owner, other} {
+			m.Step(Found{Node: id, Services: []FindResult{{Op: op, Running: true, Starting: starting && id == other}}})
+		}
+		if s.DuplicateOn.Has(other) == starting || !s.MayRun.Has(other) {
+			t.Errorf("starting = %v: duplicate on %v, may run on %v, job %+v", starting, s.DuplicateOn, s.MayRun, s.Job)
+		}
 	}
 }

@@ -133,11 +133,6 @@ func readState(d *libvirt.Domain) (cluster.VM, error) {
 	return m, err
 }
 
-// inTransition reports whether a VM is starting or is one end of a migration.
-func inTransition(m cluster.VM) bool {
-	return m.State == "paused" && (m.Reason == "migrating" || m.Reason == "starting up")
-}
-
 // persistentXML returns the definition of a domain, with secrets such as VNC passwords.
 func persistentXML(d *libvirt.Domain) (string, error) {
 	return d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE)

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -31,10 +32,13 @@ type Options struct {
 	URI       string      // URI for hypervisor_uri="auto"; default conf.DefaultURI
 	SocketDir string      // absolute path, the same on all nodes; default DefaultSocketDir
 	StateDir  string      // cmand's state directory; default /var/lib/cmand
+	RunDir    string      // holds what the next cmand of this boot must know; disk moves need it
 	SSH       *ssh.Dialer // connects to other nodes; nil uses the current user's SSH settings
 	// Note receives messages about additional steps taken on a VM, and about steps that were skipped or
 	// failed. It may be nil. It is called from several goroutines.
 	Note func(vm, text string)
+	// Starting is called before a VM is started or restored, and its result afterwards. It may be nil.
+	Starting func(vm string) (ended func())
 }
 
 // Host is the hypervisor of one node. It uses one libvirtd, or several if VMs have different
@@ -44,6 +48,9 @@ type Host struct {
 	socketDir  string
 	stateDir   string
 	node       string
+	runDir     string
+	residents  *residents
+	starting   func(vm string) (ended func()) // may be nil
 	volumes    volumeState
 	fileCalls  gate     // allows one file access at a time per key; see onStorage
 	guests     sync.Map // []cluster.Guest by *conn, as last listed
@@ -80,7 +87,10 @@ type Host struct {
 // libvirtd may start later or be restarted.
 func Open(o Options) *Host {
 	h := newHost(o.URI)
-	h.node = o.Node
+	h.node, h.runDir, h.starting = o.Node, o.RunDir, o.Starting
+	if o.RunDir != "" {
+		h.residents = openResidents(filepath.Join(o.RunDir, "residents"))
+	}
 	dialer := cmp.Or(o.SSH, new(ssh.Dialer))
 	h.dial = func(ctx context.Context, to ssh.Destination) (remote, error) {
 		c, err := dialer.Dial(ctx, to)
@@ -101,7 +111,8 @@ func newHost(uri string) *Host {
 		uri = conf.DefaultURI
 	}
 	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {}, findReplicas: replicasOf,
-		volumes: volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
+		residents: openResidents(""),
+		volumes:   volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
 }
 
 // Configure sets the managed VMs, so that List and Watch cover every libvirtd that may have one of them. If a
@@ -202,6 +213,7 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 			if !slices.Contains(h.at(m.Name), c) {
 				continue // the VM is configured for another libvirtd
 			}
+			h.noteResident(m)
 			i, twice := seen[m.Name]
 			switch {
 			case !twice:

@@ -17,7 +17,7 @@ func imagesOf(definition string, recorded []vmrecord.Disk) []domxml.Disk {
 	if err != nil {
 		return nil
 	}
-	_, _ = vmrecord.ApplyDisks(domain, recorded, func(image string) string { return image })
+	_, _ = vmrecord.ApplyDisks(domain, recorded, vmrecord.Unresolved)
 	images := domain.Images()
 	for _, disk := range recorded {
 		// Add the recorded backing files, because a definition need not list the backing chain.

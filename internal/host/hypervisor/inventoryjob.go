@@ -2,11 +2,14 @@ package hypervisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/wait"
 )
 
 // domainJobs are the long operations, other than a migration, that keep a domain locked.
@@ -25,33 +28,90 @@ func (i inventory) Job(ctx context.Context, vm string) (string, error) {
 	return blockingJob(ctx, i.c, vm)
 }
 
-// blockingJob describes the job or pause that prevents the migration of a running VM, with the remedy. It
-// returns "" if there is none.
+// Busy describes the libvirt job or the frozen file systems of a VM. It returns "" if there are none.
+func (h *Host) Busy(ctx context.Context, name string) (string, error) {
+	m, c, err := h.findVM(ctx, name)
+	if err != nil || !m.Running {
+		return "", err
+	}
+	_, err = blockingJob(ctx, c, name)
+	if busy, ok := errors.AsType[cluster.BusyError](err); ok {
+		return string(busy), nil
+	}
+	return "", err
+}
+
+// blockingJob describes the pause that prevents the migration of a running VM, with the remedy. If the obstacle is
+// a job or a freeze, which ends by itself, it returns a cluster.BusyError instead.
 func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
-	job, err := onDomain(ctx, c, c.limits.ask, vm, func(d *libvirt.Domain) (string, error) {
+	type state struct {
+		paused bool
+		domain domxml.Domain
+	}
+	found, err := query(ctx, c, vm+"/jobs", withDomain(vm, func(d *libvirt.Domain) (s state, err error) {
 		stats, err := d.GetJobStats(0)
 		if err != nil {
-			return "", err
+			return s, err
 		}
 		if stats.Type != libvirt.DOMAIN_JOB_NONE {
 			if name := domainJobs[stats.Operation]; name != "" && stats.OperationSet {
-				return fmt.Sprintf("%s is running; wait for it, or end it with 'virsh domjobabort %s'", name, vm), nil
+				return s, cluster.BusyError(fmt.Sprintf("%s is running; wait for it, or end it with 'virsh domjobabort %s'", name, vm))
 			}
-			return "", nil
+			return s, nil
 		}
-		text, err := d.GetXMLDesc(0)
-		if err != nil {
-			return "", err
+		if s.domain, err = liveDomain(d); err != nil {
+			return s, err
 		}
-		domain, err := domxml.Parse(text)
-		if pausedSinceArrival(d, domain.Disks) {
-			return fmt.Sprintf("the VM is paused and has not run on this node, so a migration could crash QEMU; run 'virsh resume %s' first", vm), nil
+		if job := blockJob(d, vm, s.domain.Disks); job != "" {
+			return s, cluster.BusyError(job)
 		}
-		return blockJob(d, vm, domain.Disks), err
-	})
-	// An unsupported query is not an error. Neither is ERR_OPERATION_INVALID, which means that the VM has
-	// stopped.
-	return job, ignore(ignore(err, libvirt.ERR_NO_SUPPORT), libvirt.ERR_OPERATION_INVALID)
+		s.paused = pausedSinceArrival(d, s.domain.Disks)
+		return s, nil
+	}))
+	switch {
+	case err != nil:
+		// An unsupported query is not an error. Neither is ERR_OPERATION_INVALID, which means that the VM has
+		// stopped.
+		return "", ignore(ignore(err, libvirt.ERR_NO_SUPPORT), libvirt.ERR_OPERATION_INVALID)
+	case found.paused:
+		return fmt.Sprintf("the VM is paused and has not run on this node, so a migration could crash QEMU; run 'virsh resume %s' first", vm), nil
+	case found.domain.AgentConnected():
+		if frozen, _ := isFrozen(ctx, c, vm); frozen { // an agent that does not answer delays no move
+			return "", cluster.BusyError(fmt.Sprintf("its file systems are frozen; wait for the backup, or run 'virsh domfsthaw %s'", vm))
+		}
+	}
+	return "", nil
+}
+
+func liveDomain(d *libvirt.Domain) (domxml.Domain, error) {
+	text, err := d.GetXMLDesc(0)
+	if err != nil {
+		return domxml.Domain{}, err
+	}
+	return domxml.Parse(text)
+}
+
+// EndJobs aborts the libvirt jobs of a VM and thaws it, for a migration that cannot wait. The guest keeps its
+// current images. The migration reports whatever remains.
+func (h *Host) EndJobs(ctx context.Context, name string) {
+	ctx, cancel := withLimit(ctx, h.limits.resolve)
+	defer cancel()
+	for c := h.at(name)[0]; ctx.Err() == nil; wait.Sleep(ctx, h.limits.again) {
+		busy, _ := h.Busy(ctx, name)
+		if busy == "" {
+			return
+		}
+		h.note(name, "the VM must leave this node now, so its backup or block job is ended: "+busy)
+		act(ctx, c, h.limits.ask, name, func(d *libvirt.Domain) error {
+			d.AbortJob() // each of these calls fails if there is no such job
+			domain, err := liveDomain(d)
+			for _, disk := range domain.Disks {
+				d.BlockJobAbort(disk.Target.Dev, libvirt.DOMAIN_BLOCK_JOB_ABORT_ASYNC)
+			}
+			return err
+		})
+		h.thaw(ctx, c, name, h.limits.monitor)
+	}
 }
 
 func blockJob(d *libvirt.Domain, vm string, disks []domxml.Disk) string {

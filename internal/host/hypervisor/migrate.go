@@ -45,10 +45,17 @@ func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progr
 	if progress != nil {
 		progress(cluster.Progress{})
 	}
+	ended := h.residents.migrate(svc.Name)
 	var outcome Outcome
 	var err error
 	if fault := recovered(func() { outcome, err = h.migrate(ctx, after, svc, node, progress) }); fault != nil {
 		outcome, err = Uncertain, fault
+	}
+	stayed := err != nil && outcome == StillHere
+	if ended(stayed); stayed && ctx.Err() == nil && !errors.As(err, new(cluster.BusyError)) && !isUnanswered(err) {
+		if busy, _ := h.Busy(ctx, svc.Name); busy != "" { // the job has begun after the check
+			err = fmt.Errorf("%w; %w", err, cluster.BusyError(busy))
+		}
 	}
 	if err != nil {
 		return &MigrateError{VM: svc.Name, Node: node, Outcome: outcome, Err: err}
@@ -73,8 +80,8 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	case !m.Running:
 		return NotRunning, fmt.Errorf("the VM is %s (%s)", m.State, m.Reason)
 	}
-	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // fail early: libvirt would refuse only after 30 s
-		return StillHere, errors.New(job)
+	if err := migrationObstacle(ctx, here, svc.Name); err != nil { // fail early: libvirt would refuse only after 30 s
+		return StillHere, err
 	}
 	flags, params, err := migration(svc.VM, m.Defined && h.definitionMoves(ctx, svc))
 	if err != nil {
@@ -130,7 +137,23 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if !ended {
 		return abandoned(j, g), cmp.Or(g.refusal(), err)
 	}
-	return h.conclude(transfer, after, j, t, there, m, cmp.Or(g.refusal(), t.explain(err)))
+	outcome, err := h.conclude(transfer, after, j, t, there, m, cmp.Or(g.refusal(), t.explain(err)))
+	if domain, _ := domxml.Parse(checked.live); err == nil && domain.AgentConnected() {
+		h.thaw(after, there, m.Name, h.limits.monitor) // the target's cmand also does that, if it runs
+	}
+	return outcome, err
+}
+
+// migrationObstacle returns the result of blockingJob as an error. A failed query is no obstacle.
+func migrationObstacle(ctx context.Context, c *conn, name string) error {
+	pause, err := blockingJob(ctx, c, name)
+	switch {
+	case pause != "":
+		return errors.New(pause)
+	case errors.As(err, new(cluster.BusyError)):
+		return err
+	}
+	return nil
 }
 
 // definitionMoves reports whether libvirt's persistent definition of the VM may move with it.

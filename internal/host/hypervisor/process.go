@@ -43,3 +43,6 @@ func exited(pid int) bool {
 	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 	return err == nil && n > 0
 }
+
+// StatusDir is where libvirt describes its running domains.
+const StatusDir = statusDir

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -101,7 +102,7 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 		return local, nil, err
 	}
 	local = vmrecord.Local{Exists: true, Running: m.Running, Modified: lastEdit(m.Name)}
-	if local.InTransition = inTransition(m); local.InTransition {
+	if local.InTransition = m.InTransition(); local.InTransition {
 		return local, nil, nil
 	}
 	if local.UUID = m.UUID; m.Defined {
@@ -213,11 +214,13 @@ func (h *Host) InstallState(ctx context.Context, svc conf.Service, r vmrecord.Re
 // CompleteArrival implements vmrecord.Host. It saves the snapshot and checkpoint metadata to a file (see
 // pendingMetadata); the next ReadState defines it in libvirt.
 func (h *Host) CompleteArrival(ctx context.Context, svc conf.Service, r vmrecord.Record) error {
-	return h.changeState(ctx, svc, func(ctx context.Context, l *link) error {
+	var booted atomic.Bool
+	err := h.changeState(ctx, svc, func(ctx context.Context, l *link) error {
 		m, err := withDomain(svc.Name, read)(ctx, l)
 		if err != nil {
 			return err
 		}
+		booted.Store(m.Reason == "booted")
 		if file, _ := readDefinition(svc); !m.Defined && !r.Transient && file == "" {
 			d, err := define(l, svc.Name, source{xml: r.Definition})
 			if err != nil {
@@ -227,6 +230,11 @@ func (h *Host) CompleteArrival(ctx context.Context, svc conf.Service, r vmrecord
 		}
 		return h.writePending(svc.Name, r.UUID, r.Metadata)
 	})
+	if err == nil && booted.Load() && len(r.Checkpoints) > 0 { // r still has those that the start has dropped
+		h.definePending(ctx, h.at(svc.Name)[0], svc.Name)
+		h.DropBrokenCheckpoints(ctx, svc.Name)
+	}
+	return err
 }
 
 // RemoveState implements vmrecord.Host.
@@ -251,6 +259,7 @@ func (h *Host) RemoveState(ctx context.Context, svc conf.Service, states []*vmre
 		if kept := keep && err == nil && !m.Running; !kept && !isNoDomain(err) {
 			return cmp.Or(err, fmt.Errorf("VM %q is in use on this node", svc.Name))
 		}
+		h.residents.remove(svc.Name)
 		err = h.writePending(svc.Name, "", vmrecord.Metadata{})
 		for _, s := range states {
 			err = errors.Join(err, removeStateFiles(s))

@@ -106,7 +106,7 @@ func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
 	if g.Running = info.State != libvirt.DOMAIN_SHUTOFF; !g.Running {
 		return g, nil
 	}
-	if m, err := read(d); err != nil || !m.Defined || inTransition(m) || requireIdleMonitor(d) != nil {
+	if m, err := read(d); err != nil || !m.Defined || m.InTransition() || requireIdleMonitor(d) != nil {
 		return g, err
 	}
 	definition, err := d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE)

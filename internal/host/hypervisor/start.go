@@ -158,6 +158,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	}
 	if !record.Empty() {
 		h.definePending(ctx, own, svc.Name)
+		h.DropBrokenCheckpoints(ctx, svc.Name)
 	}
 	if svc.VM.StatusProgram == "" {
 		return true, nil
@@ -167,6 +168,9 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 
 // launch restores the VM from its saved state, or else boots it. `begun` is as in StartError.
 func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from source) (begun bool, err error) {
+	if h.starting != nil {
+		defer h.starting(svc.Name)()
+	}
 	restored, begun, err := h.restore(ctx, own, svc, from)
 	if restored || err != nil {
 		return begun, err

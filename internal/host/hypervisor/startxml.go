@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // startXML returns the XML from which to create a domain, adjusted to the disks and other state that the
@@ -20,8 +21,8 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	}
 	changed, err := from.record.Apply(domain, l.canonicalImage)
 	if err != nil {
-		return "", fmt.Errorf("%w; correct the disk in %s, or, if the overlay was merged or is to be discarded, "+
-			"run 'cmand record restore --forget-disks vm:%s current'", err, from.origin(name), name)
+		return "", fmt.Errorf("%w; correct the disk in %s, or, if the newer image was merged or is to be discarded, run '%s'",
+			err, from.origin(name), vmrecord.ForgetCommand("vm:"+name))
 	}
 	for _, difference := range changed {
 		h.noteOnce(name, difference+"; starting the VM on the disks that it last ran on")

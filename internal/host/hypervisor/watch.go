@@ -67,6 +67,8 @@ func (h *Host) watch(ctx context.Context, c *conn, emit func(cluster.VMEvent)) {
 type change struct {
 	name, uuid string
 	stopped    string // the reason if the domain stopped; otherwise empty
+	incoming   bool   // a migration to this host has begun
+	resumed    bool
 }
 
 // watchOnce delivers events until its connection is lost or ctx ends. It uses a dedicated connection, so that
@@ -86,10 +88,7 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 				return
 			}
 			ch := change{name: name, uuid: uuid}
-			if e.Event == libvirt.DOMAIN_EVENT_STOPPED {
-				ch.stopped = stoppedReason(e.Detail)
-				h.disks.forget(name)
-			}
+			h.noteEvent(&ch, e)
 			select {
 			case changes <- ch:
 			default:
@@ -108,6 +107,7 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 	}
 	emit(cluster.VMEvent{Refresh: true})
 	reading := map[string]chan struct{}{} // by VM name; closed when its latest event has been delivered
+	incoming := map[string]bool{}         // the VMs that have not run since a migration to this host began
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	for {
@@ -125,6 +125,14 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 			if !slices.Contains(h.at(ch.name), from) {
 				continue // the VM is configured for another libvirtd
 			}
+			if ch.resumed && incoming[ch.name] && h.manages(ch.name) {
+				go h.thaw(ctx, from, ch.name, thawTime)
+			}
+			if ch.incoming {
+				incoming[ch.name] = true
+			} else if ch.resumed || ch.stopped != "" {
+				delete(incoming, ch.name)
+			}
 			previous, done := reading[ch.name], make(chan struct{})
 			reading[ch.name] = done
 			readers.Go(func() { // a domain that hangs must not hold up the events of others
@@ -139,6 +147,22 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 				}
 			})
 		}
+	}
+}
+
+// noteEvent completes a change from its event. It saves the reason for a stop, because libvirt forgets a stopped
+// transient domain.
+func (h *Host) noteEvent(ch *change, e *libvirt.DomainEventLifecycle) {
+	switch e.Event {
+	case libvirt.DOMAIN_EVENT_STOPPED:
+		ch.stopped = stoppedReason(e.Detail)
+		h.disks.forget(ch.name)
+		h.recordStop(ch.name, ch.stopped)
+	case libvirt.DOMAIN_EVENT_STARTED:
+		h.recordStop(ch.name, "")
+		ch.incoming = e.Detail == int(libvirt.DOMAIN_EVENT_STARTED_MIGRATED)
+	case libvirt.DOMAIN_EVENT_RESUMED:
+		ch.resumed = true
 	}
 }
 
@@ -158,10 +182,8 @@ func (h *Host) watchDiskErrors(c *link) {
 func (h *Host) afterChange(ctx context.Context, ch change) (cluster.VM, error) {
 	m, found, err := h.VM(ctx, ch.name)
 	if err != nil || found {
+		h.noteResident(m)
 		return m, err
-	}
-	if ch.stopped != "" { // libvirt forgets a stopped transient domain, so save the reason
-		h.recordStop(ch.name, ch.stopped)
 	}
 	return cluster.VM{Name: ch.name, UUID: ch.uuid, State: stateName(libvirt.DOMAIN_SHUTOFF), Reason: ch.stopped}, nil
 }

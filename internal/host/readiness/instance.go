@@ -2,6 +2,7 @@ package readiness
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"fangnetz/internal/model/cluster"
@@ -77,12 +78,19 @@ func (c *vmCheck) running(ctx context.Context) {
 	live.networks(ctx)
 	live.storage(ctx)
 	c.releasable(ctx, document.Domain)
-	if len(c.req.MigrateTo[c.svc.FullName()]) == 0 {
+	if _, moves := c.req.MigrateTo[c.svc.FullName()]; !moves {
 		return
 	}
 	c.noteGuest(document)
 	job, err := c.libvirt.Job(ctx, c.svc.Name)
+	severity := cluster.MigrationBlocker
+	if busy, ok := errors.AsType[cluster.BusyError](err); ok {
+		job, severity, err = string(busy), Busy, nil
+	}
 	if n := need("jobs of", c.svc.Name); c.require(err, n, "") && job != "" {
-		c.add(n, cluster.MigrationBlocker, "virsh domjobinfo "+quote(c.svc.Name), "%s", job)
+		c.add(n, severity, "virsh domjobinfo "+quote(c.svc.Name), "%s", job)
 	}
 }
+
+// Busy is the severity of a libvirt job or a freeze, which fails a requested move and delays an automatic one.
+const Busy cluster.Severity = "busy"

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -64,5 +65,6 @@ var UncheckedDisks = Problem{Need: cluster.Need{Kind: cluster.NeedCurrentDisk}, 
 func (n Node) hasHooks() bool {
 	script, _ := filepath.Glob(n.Root + "/etc/libvirt/hooks/qemu")
 	scripts, _ := filepath.Glob(n.Root + "/etc/libvirt/hooks/qemu.d/*")
-	return len(script)+len(scripts) > 0
+	suppliesNothing := func(path string) bool { return path == n.Root+startguard.HookFile }
+	return len(script)+len(slices.DeleteFunc(scripts, suppliesNothing)) > 0
 }

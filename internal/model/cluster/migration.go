@@ -48,3 +48,8 @@ type Migration struct {
 	To      NodeID `json:"to"`
 	Progress
 }
+
+// BusyError is the error of a move that must wait for a hold, a libvirt job or frozen file systems.
+type BusyError string
+
+func (e BusyError) Error() string { return string(e) }

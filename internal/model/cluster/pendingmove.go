@@ -8,6 +8,7 @@ const (
 	MoveForDrain    MoveCause = "drain"    // its node is drained
 	MoveForShutdown MoveCause = "shutdown" // its node is shutting down, or is about to be fenced by fault_fencing
 	MoveForReturn   MoveCause = "return"   // a drain or shutdown has moved it off its node
+	MoveForFailback MoveCause = "failback" // its failover domain prefers another node
 )
 
 // PendingMove is an automatic move that has not begun.

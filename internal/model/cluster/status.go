@@ -154,6 +154,10 @@ type Service struct {
 	Size Size `json:"size,omitzero"`
 	// PendingMove is set while the service waits to leave its node, or to return to the node that it had to leave.
 	PendingMove *PendingMove `json:"pending_move,omitempty"`
+	// Busy is why planned moves of the VM wait. A libvirt job or a freeze shows only after it has delayed a move.
+	Busy string `json:"busy,omitempty"`
+	// DiskMove is the latest clusvcadm --move-disk, even if it has ended.
+	DiskMove *DiskMove `json:"disk_move,omitempty"`
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`
 }

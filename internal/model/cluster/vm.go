@@ -50,5 +50,8 @@ func (m VM) Suspended() bool {
 	return m.State == "paused" && (m.Reason == "user" || m.Reason == "from snapshot")
 }
 
-// Incoming reports whether the domain is only the target of a migration, which may still fail.
-func (m VM) Incoming() bool { return m.State == "paused" && m.Reason == "migrating" }
+// InTransition reports whether libvirt is starting the domain or has paused it for a migration. Either may still
+// fail, and the state does not tell a start from an incoming migration.
+func (m VM) InTransition() bool {
+	return m.State == "paused" && (m.Reason == "migrating" || m.Reason == "starting up")
+}

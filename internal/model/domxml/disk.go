@@ -21,6 +21,7 @@ type Disk struct {
 	} `xml:"target"`
 	credentials
 	Backing   *Disk   `xml:"backingStore"`
+	Mirror    *Mirror `xml:"mirror"`
 	ReadOnly  Present `xml:"readonly"`
 	Shareable Present `xml:"shareable"` // other VMs may write to the disk at the same time
 	Transient Present `xml:"transient"` // writes go to an overlay that is discarded when the VM stops

@@ -5,6 +5,7 @@ package domxml
 import (
 	"cmp"
 	"encoding/xml"
+	"slices"
 	"strings"
 )
 
@@ -43,6 +44,7 @@ type Domain struct {
 	Interfaces   []Interface  `xml:"devices>interface"`
 	HostDevices  []HostDevice `xml:"devices>hostdev"`
 	TPMs         []tpm        `xml:"devices>tpm"`
+	Channels     []channel    `xml:"devices>channel>target"`
 	Graphics     []graphics   `xml:"devices>graphics"`
 	Videos       []typed      `xml:"devices>video>model"`
 }
@@ -193,4 +195,30 @@ type graphics struct {
 		Address string `xml:"address,attr"`
 		Network string `xml:"network,attr"`
 	} `xml:"listen"`
+}
+
+type channel struct {
+	Name  string `xml:"name,attr"`
+	State string `xml:"state,attr"` // only in the live XML
+}
+
+const agentChannel = "org.qemu.guest_agent.0"
+
+// HasAgentChannel reports whether a domain has a channel for the QEMU guest agent.
+func (d *Domain) HasAgentChannel() bool {
+	return slices.ContainsFunc(d.Channels, func(c channel) bool { return c.Name == agentChannel })
+}
+
+// AgentConnected reports whether the QEMU guest agent of a running domain has opened its channel.
+func (d *Domain) AgentConnected() bool {
+	return slices.Contains(d.Channels, channel{agentChannel, "connected"})
+}
+
+// ParseStatus reads the domain in libvirt's status file of a running domain.
+func ParseStatus(text string) (Domain, error) {
+	var status struct {
+		Domain Domain `xml:"domain"`
+	}
+	err := xml.Unmarshal([]byte(text), &status)
+	return status.Domain, err
 }

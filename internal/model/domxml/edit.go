@@ -60,8 +60,16 @@ func (d *Document) BareCPU(check string) string {
 	return format(cpu)
 }
 
-// DiskXML returns the <disk> element of Disks[i] as XML text.
-func (d *Document) DiskXML(i int) string { return format(d.disk(i)) }
+// DiskXML returns the <disk> element of Disks[i] as XML text. It omits the target of a block job, so that the
+// job's progress does not change a VM record.
+func (d *Document) DiskXML(i int) string {
+	disk := d.disk(i).Copy()
+	if mirror := disk.SelectElement("mirror"); mirror != nil {
+		mirror.SetTail("")
+		disk.RemoveChild(mirror)
+	}
+	return format(disk)
+}
 
 func (d *Document) disk(i int) *etree.Element { return d.root.FindElements("devices/disk")[i] }
 

@@ -1,6 +1,9 @@
 package domxml
 
-import "encoding/xml"
+import (
+	"cmp"
+	"encoding/xml"
+)
 
 // Pool is the definition of a storage pool.
 type Pool struct {
@@ -20,3 +23,14 @@ func ParsePool(definition string) (p Pool) {
 
 // Device returns the device path of a volume in a logical pool.
 func (p Pool) Device(volume string) string { return "/dev/" + p.Source + "/" + volume }
+
+// ParsePoolFile is ParsePool for libvirt's own files. That of an active pool has an outer element.
+func ParsePoolFile(text string) Pool {
+	var state struct {
+		Pool Pool `xml:"pool"`
+	}
+	if xml.Unmarshal([]byte(text), &state) != nil {
+		return Pool{}
+	}
+	return cmp.Or(state.Pool, ParsePool(text))
+}

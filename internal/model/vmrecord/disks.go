@@ -103,6 +103,9 @@ func (r Record) Apply(domain *domxml.Document, resolve Resolver) (differences []
 	for _, d := range changed {
 		differences = append(differences, d.Difference())
 	}
+	if err == nil {
+		err = CheckFormer(domain.Domain, r.Disks, r.File.Former, resolve)
+	}
 	return differences, err
 }
 

@@ -61,7 +61,8 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 		if err != nil {
 			return Record{}, err
 		}
-		return Record{Disks: endangered(local.Disks, file.Text), Storage: r.Storage}, k.prepareOther(ctx, svc, local, r)
+		disks, former := Record{Disks: local.Disks, File: r.File}.guarding(file.Text)
+		return Record{Disks: disks, File: FileState{Former: former}, Storage: r.Storage}, k.prepareOther(ctx, svc, local, r)
 	}
 	if newest.IsZero() && former == "" {
 		r.Definition, r.NVRAM, r.TPM, r.Metadata = definition, newerState(local.NVRAM, r.NVRAM), newerState(local.TPM, r.TPM), local.Metadata
@@ -124,9 +125,12 @@ func (k Keeper) variablesOfOther(svc conf.Service, local Local, uuid string) boo
 	})
 }
 
-// ExplainStart extends err, the error of a failed start, with advice on how to start without a hot-plugged
-// disk. It returns err unchanged unless the record has a hot-plugged disk that is in no definition.
+// ExplainStart extends err, the error of a failed start, with advice on how to start without a disk that the
+// record has and the definition lacks.
 func (r Record) ExplainStart(service string, err error) error {
+	if i := slices.IndexFunc(r.Disks, func(d Disk) bool { return d.XML != "" && slices.Contains(r.File.Former, d.Outdated) }); i >= 0 {
+		return fmt.Errorf("%w; %s; to return to that image, disable the VM and run '%s'", err, r.Disks[i].Difference(), ForgetCommand(service))
+	}
 	i := slices.IndexFunc(r.Disks, Disk.temporary)
 	if i < 0 {
 		return err
@@ -211,7 +215,8 @@ func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Loc
 }
 
 // removeConflicts removes domains that prevent libvirt from defining the VM: the same VM under
-// its former name, and a former VM with the same name. It returns the remaining local state.
+// its former name, a former VM with the same name, and a copy that a tool has defined with a new UUID.
+// It returns the remaining local state.
 func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Local, newest Record) (Local, error) {
 	former := svc
 	if former.Name = local.OtherName; former.Name != "" && k.Conf.Service(former.FullName()) == nil && k.Definition(&former) != "" {
@@ -231,7 +236,10 @@ func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Loc
 	}
 	// Ignore the error: if a copy is unreadable, the only effect is that the domain is not removed.
 	copies, _ := Copies(k.Store.files, svc.FullName())
-	if !slices.ContainsFunc(copies, func(c Copy) bool { return !c.Version.IsZero() && domxml.SameUUID(c.UUID, local.UUID) }) {
+	wasRecorded := slices.ContainsFunc(copies, func(c Copy) bool { return !c.Version.IsZero() && domxml.SameUUID(c.UUID, local.UUID) })
+	domain, err := domxml.Open(local.Definition)
+	recreated := err == nil && newest.File.Named == nil && newest.bootsFromOwnImage(domain)
+	if !wasRecorded && !recreated {
 		return local, nil
 	}
 	if err := k.remove(ctx, svc, local, newest); err != nil {

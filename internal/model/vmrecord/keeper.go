@@ -83,12 +83,12 @@ func (k Keeper) newest(svc *conf.Service) Copy {
 }
 
 // read returns the state of a VM on this node. If the local domain is a different VM with the same name, the
-// disks recorded in `base` are dropped. Those whose backing files that domain would write to are kept, so that
-// ApplyDisks refuses its definition.
+// disks recorded in `base` are dropped. Record.guarding keeps those that its definition endangers.
 func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local, error) {
 	local, err := k.Host.ReadState(ctx, svc, base)
 	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {
-		base.Disks, base.File = endangered(base.Disks, local.Definition), FileState{Node: base.File.Node, UUID: base.File.UUID, Named: base.File.Named}
+		disks, former := base.guarding(local.Definition)
+		base.Disks, base.File = disks, FileState{Node: base.File.Node, UUID: base.File.UUID, Named: base.File.Named, Former: former}
 		if local.Running { // the places describe the disks of the former VM
 			base.Storage = nil
 		}

@@ -50,7 +50,7 @@ func checkRestorable(name string, r Record) error {
 		return fmt.Errorf("the copy belongs to the VM %q", domain.Name)
 	}
 	// The error is ignored, because the loop below reports a backing file conflict.
-	ApplyDisks(domain, r.Disks, func(image string) string { return image })
+	ApplyDisks(domain, r.Disks, Unresolved)
 	for _, e := range domain.Disks {
 		if i := slices.IndexFunc(r.Disks, func(d Disk) bool { return d.Target == e.Target.Dev && d.Source != e.Image() }); i >= 0 && e.Durable() {
 			return fmt.Errorf("the copy uses %s as disk %s, but the VM last ran on %s; add --forget-disks to accept that, "+

@@ -1,6 +1,7 @@
 package vmrecord
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,6 +81,13 @@ func (s *Store) Has(service string, v cluster.RecordVersion) bool {
 
 func (s *Store) has(service string, v cluster.RecordVersion) bool {
 	return s.stored[service].Compare(v) >= 0 || s.unsaved[service].Version.Compare(v) >= 0
+}
+
+// Hash identifies the content that Load would return. It is empty if there is no record.
+func (s *Store) Hash(service string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.unsaved[service].Version.Hash, s.stored[service].Hash)
 }
 
 // Await blocks until the store has version v or a newer one, or until ctx is done.

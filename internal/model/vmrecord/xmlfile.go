@@ -35,7 +35,8 @@ type FileState struct {
 	Named map[string]string // image names keyed by disk target; nil if Node has no file
 	// Other is set if the file describes a different VM than the record.
 	Other bool `json:",omitempty"`
-	// Former are the images that the VM ran on earlier and does not use any more, oldest first.
+	// Former are the images that the VM ran on earlier and does not use any more, oldest first. They are
+	// also kept for a VM without a file; see former.go.
 	Former []string `json:",omitempty"`
 	// Detached are the images that were detached from the VM, but that the XML file still lists as disks.
 	Detached []string `json:",omitempty"`
@@ -47,11 +48,11 @@ type FileState struct {
 func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	r, seen := c.Record, c.File
 	if seen.Node == 0 { // the record is from release 0.3, or the VM had no file
-		seen = FileState{Node: node, UUID: r.UUID}
+		seen = FileState{Node: node, UUID: r.UUID, Former: seen.Former}
 	}
 	r.File = FileState{Node: node, Former: seen.Former}
 	if file.Text == "" {
-		return r, nil
+		return r.avoidingFormer(), nil
 	}
 	domain, err := domxml.Open(file.Text)
 	if err != nil {
@@ -96,7 +97,7 @@ func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 			r.File.Detached = append(r.File.Detached, image)
 		}
 	}
-	return r, nil
+	return r.avoidingFormer(), nil
 }
 
 // against returns d with Outdated, Hotplugged and Defined recomputed for the XML file of another node.
@@ -133,6 +134,11 @@ func (r Record) sharesDevice(domain *domxml.Document) bool {
 			return true
 		}
 	}
+	return r.bootsFromOwnImage(domain)
+}
+
+// bootsFromOwnImage reports whether the first disk of a definition is or was an image of the recorded VM.
+func (r Record) bootsFromOwnImage(domain *domxml.Document) bool {
 	first := slices.IndexFunc(domain.Disks, domxml.Disk.Durable)
 	if first < 0 {
 		return false
@@ -153,7 +159,7 @@ func (r Record) describes(uuid string) bool {
 // followFile copies the FileState of the previous record, base, to l, the state that was read from libvirt. If
 // the VM is running, it also updates File.Former and File.Detached from the images now in use.
 func (l *Local) followFile(base Record) {
-	if l.File = base.File; l.File.Node == 0 || !l.Running {
+	if l.File = base.File; !l.Running || l.InTransition {
 		return
 	}
 	// A file without a UUID is only guessed to describe a different VM. Drop that guess while the VM runs,
@@ -175,20 +181,17 @@ func (l *Local) followFile(base Record) {
 		former = slices.Delete(former, maxFormer/2, maxFormer/2+excess)
 	}
 	l.File.Former, l.File.Detached = former, slices.DeleteFunc(slices.Clone(l.File.Detached), inUse)
-	l.Disks = slices.Clone(l.Disks)
-	for i, d := range l.Disks {
-		// If the XML file names an image that the VM no longer uses, an outdated file has been restored.
-		if image := l.File.Named[d.Target]; slices.Contains(former, image) {
-			l.Disks[i].Outdated = image
-		}
+	if len(former) == 0 {
+		l.File.Former = nil // an empty FileState is not encoded
 	}
+	l.Record = l.avoidingFormer()
 }
 
 // forFile calls ForFile with this node's XML file. On error it returns the record unchanged.
 func (k Keeper) forFile(ctx context.Context, svc conf.Service, c Copy) (Record, error) {
 	if svc.VM == nil || svc.VM.XMLFile == "" && svc.VM.Path == "" {
-		c.File = FileState{}
-		return c.Record, nil
+		c.File = FileState{Former: c.File.Former}
+		return c.avoidingFormer(), nil
 	}
 	file, err := k.Host.DefinitionFile(ctx, svc)
 	if err != nil {

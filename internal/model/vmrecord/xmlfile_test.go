@@ -42,7 +42,7 @@ func TestFilesOfSeveralNodes(t *testing.T) {
 		"old file overwrites the new":  {"1|a=/a #u|a=/a", "1|a=/b #u|a=/b", "1|a=/a #u|a=/b", "1|a=/a #u|/b"},
 		"edit of all files":            {"1|a=/a b=/d #u|a=/a b=/d", "1|a=/c #u|a=/a b=/d", "2|a=/c #u|/c"},
 		"edit after the holder failed": {"1|a=/a #u|a=/a", "2|a=/c #u new|/c"},
-		"edit back while stopped":      {"1|a=/a #u|a=/a", "1|a=/b #u|a=/b", "1|a=/a #u|", "2|a=/a #u|/a"},
+		"edit back while stopped":      {"1|a=/a #u|a=/a", "1|a=/b #u|a=/b", "1|a=/a #u|", "2|a=/a #u|/b"},
 		"no UUID":                      {"1|a=/a|a=/a", "1|a=/b|a=/b", "2|a=/a new|/b"},
 		"no UUID, edit while running":  {"1|a=/a|a=/a b=/d", "1|a=/c|a=/a b=/d", "2|a=/c|/c /d"},
 		"one UUID for each node":       {"1|a=/a #u|a=/a", "1|a=/b #u|a=/b", "2|a=/a #v|/b"},

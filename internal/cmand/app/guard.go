@@ -1,0 +1,88 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/startguard"
+	"fangnetz/internal/model/cluster"
+)
+
+// guardTime is how long the hook waits for cmand's decision about a managed VM.
+const guardTime = 5 * time.Second
+
+// startGuard returns this node's start guard.
+func startGuard(p paths) *startguard.Guard {
+	program, err := os.Executable()
+	if err != nil {
+		program = "/usr/sbin/cmand"
+	}
+	return &startguard.Guard{RunDir: p.runDir, StateDir: p.stateDir,
+		Command: []string{program, "--socket", p.socket, "--run-dir", p.runDir, "--state-dir", p.stateDir}}
+}
+
+// guardCommand is `cmand guard`. Neither subcommand needs the daemon.
+func guardCommand(p *paths, stdout io.Writer) *cli.Command {
+	usage := usageError{errors.New("usage: cmand guard allow VM")}
+	onUsageError := func(_ *cli.Context, err error, _ bool) error { return usageError{err} }
+	allow := &cli.Command{
+		Name: "allow", ArgsUsage: "VM", Usage: "let libvirt start a managed VM once on this node", HideHelpCommand: true, OnUsageError: onUsageError,
+		Action: func(c *cli.Context) error {
+			if c.NArg() != 1 {
+				return usage
+			}
+			name := strings.TrimPrefix(c.Args().First(), "vm:")
+			if err := startGuard(*p).Allow(name, server.OwnUser()); err != nil {
+				return fmt.Errorf("cannot allow the start: %w", err)
+			}
+			fmt.Fprintf(stdout, "The next start of %s on this node is allowed for %.0f minutes. Make sure that it runs on no other host.\n", name, startguard.OverrideTime.Minutes())
+			return nil
+		},
+	}
+	hook := &cli.Command{
+		Name: "hook", Hidden: true, HideHelpCommand: true, Flags: []cli.Flag{&cli.BoolFlag{Name: "incoming"}},
+		Action: func(c *cli.Context) error {
+			definition, _ := io.ReadAll(os.Stdin) // the name alone identifies a domain that cannot be read
+			return admitStart(c.Context, *p, c.Args().First(), string(definition), c.Bool("incoming"))
+		},
+	}
+	return &cli.Command{
+		Name: "guard", Usage: "override the start guard in an emergency", HideHelpCommand: true,
+		Description: "Example:\n  cmand guard allow vm:web",
+		Subcommands: []*cli.Command{allow, hook}, OnUsageError: onUsageError, Action: func(*cli.Context) error { return usage },
+	}
+}
+
+// admitStart returns an error if libvirt must not start a domain. libvirt passes the text on to its client.
+func admitStart(ctx context.Context, p paths, name, definition string, incoming bool) error {
+	guard := startGuard(p)
+	start := guard.Examine(name, definition)
+	if start == nil || guard.TakeOverride(name) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, guardTime)
+	defer cancel()
+	a, err := wire.New(p.socket).ManualStart(ctx, wire.ManualStart{Service: start.Service, Objection: start.Objection, Rivals: start.Rivals, Incoming: incoming})
+	why := cmp.Or(a.Problem, a.Result.String())
+	switch {
+	case wire.Absent(err):
+		why = fmt.Sprintf("cmand is not running here, so %s may be running on another node; start cmand, and use 'clusvcadm -e %[1]s'", start.Service)
+	case err != nil:
+		why = fmt.Sprintf("cmand does not answer (%s), so %s may be running on another node; see clustat there", wire.SystemError(err), start.Service)
+	case a.Result == cluster.Success:
+		return nil
+	case a.Result == cluster.Failure:
+		return errors.New("the cluster refuses this start: " + why)
+	}
+	return fmt.Errorf("the cluster refuses this start: %s. In an emergency, make sure that the VM runs nowhere, and run 'cmand guard allow %s'", why, cluster.ShellWord(name))
+}

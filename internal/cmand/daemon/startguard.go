@@ -1,0 +1,127 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/startguard"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	// overridePoll is the interval at which cmand looks for overrides of the start guard, and checks its hook.
+	overridePoll = 5 * time.Second
+	// rereadInterval is how often the guard's index follows changed XML files and links.
+	rereadInterval = 5 * time.Minute
+)
+
+// startGuard keeps a second guest off a VM's disks, whether cmand or another program starts it.
+type startGuard struct {
+	*link
+	hook    *startguard.Guard // may be nil
+	use     *diskuse.Tracker
+	libvirt Hypervisor
+	changes chan struct{} // signaled when a record or the configuration has changed
+}
+
+func newDiskTracker(o Options, self cluster.NodeID, records *vmrecord.Store) *diskuse.Tracker {
+	return &diskuse.Tracker{Node: self, Records: records, StatusDir: o.LibvirtStatus,
+		File: func(ctx context.Context, svc conf.Service) (vmrecord.XMLFile, error) {
+			return o.Hypervisor.DefinitionFile(ctx, svc)
+		},
+		MayRun: func(c *conf.Config, svc *conf.Service) bool {
+			return slices.Contains(readiness.AllowedNodes(c, svc.Domain), self)
+		},
+	}
+}
+
+// keepGuard installs or removes the hook as cluster.conf says, and passes overrides on to the history.
+func (g *startGuard) keepGuard(ctx context.Context) {
+	var failure string
+	var read time.Time
+	for due := true; ctx.Err() == nil; {
+		c, err := g.ActiveConfig(ctx)
+		if err != nil {
+			return
+		}
+		reread := time.Since(read) > rereadInterval
+		switch {
+		case !c.StartGuard:
+			err = g.hook.Remove()
+		case due || reread || failure != "" || !g.hook.Installed():
+			err = g.hook.Install(g.use.All(ctx, c, func(string) bool { return reread }), func() error { _, err := g.libvirt.List(ctx); return err })
+		}
+		if reread {
+			read = time.Now()
+		}
+		if text := done(err).Error; text != failure {
+			if failure = text; err != nil {
+				g.log.Error("cannot update the start guard; retrying", "err", err)
+			}
+		}
+		g.recordOverrides(ctx)
+		select {
+		case <-g.changes:
+			due = true
+		case <-time.After(wait.Aligned(overridePoll)):
+			due = false
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (g *startGuard) recordOverrides(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, overridePoll)
+	defer cancel()
+	for _, o := range g.hook.Overrides() {
+		heard := false
+		g.query(ctx, func() { m := g.core.Manager(); heard = m != nil && m.Quorate && m.KnowsOtherTools() })
+		if !heard {
+			return
+		}
+		r, err := g.request(ctx, func(id string) rgmanager.Event {
+			return rgmanager.Noted{ID: id, Entry: cluster.Entry{Service: "vm:" + o.Domain, What: "guard-override", By: g.userAtNode(o.By), From: g.self,
+				Reason: "a manual start was allowed at " + o.At.Format(time.DateTime)}}
+		})
+		if err == nil && r.Result == cluster.Success {
+			os.Remove(o.File) // a file that remains only repeats the entry
+		}
+	}
+}
+
+// ManualStart implements wire.ToolBackend. libvirt waits for the answer, so this must not call libvirt.
+func (g *startGuard) ManualStart(ctx context.Context, r wire.ManualStart) (wire.Answer, error) {
+	reply, err := g.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.ManualStart{ID: id, From: g.self, Service: r.Service, Objection: r.Objection, Rivals: r.Rivals, Incoming: r.Incoming}
+	})
+	return wire.Answer{Result: reply.Result, Owner: reply.Owner, Problem: reply.Problem}, err
+}
+
+// checkDisks returns an error if another managed VM uses a disk of a VM that this node is about to start.
+func (g *startGuard) checkDisks(ctx context.Context, c *conf.Config, service string) error {
+	rivals := g.use.Rivals(ctx, c, service)
+	if len(rivals) == 0 {
+		return nil
+	}
+	why := "the state of " + strings.Join(rivals, ", ") + " is unknown"
+	g.query(ctx, func() {
+		if m := g.core.Manager(); m != nil {
+			why = m.DiskRival(service, rivals)
+		}
+	})
+	if why == "" {
+		return nil
+	}
+	return notStarted{errors.New(why)}
+}

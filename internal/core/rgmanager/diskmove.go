@@ -1,0 +1,110 @@
+package rgmanager
+
+import (
+	"fmt"
+
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
+
+// The owner of a VM runs a disk move (see package local). The manager shows its progress, records its result, and
+// keeps two moves from writing to one target.
+
+// DiskMoved reports the progress or the end of a disk move.
+type DiskMoved struct {
+	Service string
+	Move    cluster.DiskMove
+}
+
+func (DiskMoved) kind() string { return "disk moved" }
+
+// Since returns the event's protocol version.
+func (DiskMoved) Since() int { return featureOtherTools }
+
+func (e DiskMoved) String() string {
+	return fmt.Sprintf("disk move of %s on %d: %s%s", e.Service, e.Move.Node, e.Move.Phase, failure(e.Move.Problem))
+}
+
+// DiskMove returns the latest disk move of a VM, or nil. The caller must not modify it.
+func (m *Manager) DiskMove(name string) *cluster.DiskMove {
+	if s := m.Services[name]; s != nil {
+		return s.DiskMove
+	}
+	return nil
+}
+
+func (s *service) movesDiskOn(id cluster.NodeID) bool {
+	return s.DiskMove.Active() && s.DiskMove.Node == id
+}
+
+func (m *Manager) diskMoved(ev DiskMoved) {
+	s, mv := m.Services[ev.Service], ev.Move
+	if s == nil || !s.MayRun.Has(mv.Node) {
+		return
+	}
+	if hasEnded := s.DiskMove != nil && s.DiskMove.ID == mv.ID && !s.DiskMove.Active(); hasEnded {
+		return
+	}
+	for _, o := range m.order {
+		if mv.Phase != cluster.DiskAnnounced || o == s || !o.DiskMove.Active() {
+			continue
+		}
+		if o.DiskMove.To == mv.To || mv.Device != "" && o.DiskMove.Device == mv.Device {
+			mv.Phase, mv.Problem = cluster.DiskEnded, "a disk of "+o.name+" is being moved to the same target"
+		}
+	}
+	m.setDiskMove(s, mv)
+}
+
+func (m *Manager) setDiskMove(s *service, mv cluster.DiskMove) {
+	if s.DiskMove = &mv; mv.Active() {
+		return
+	}
+	e := cluster.Entry{Service: s.name, What: "move-disk", By: mv.By, From: mv.Node, To: mv.Node, Reason: mv.Describe()}
+	if mv.Problem != "" {
+		e.Result, e.Reason = cluster.Failure, e.Reason+": "+mv.Problem
+	}
+	m.addHistory(e)
+}
+
+// abandonDiskMove ends the disk move of a VM that no longer runs on a node.
+func (m *Manager) abandonDiskMove(s *service, id cluster.NodeID) {
+	if s.movesDiskOn(id) {
+		mv := *s.DiskMove
+		mv.Phase, mv.Problem = cluster.DiskEnded, "the VM no longer runs on "+m.nodeName(id)+"; "+WhichImage(s.name)
+		m.setDiskMove(s, mv)
+	}
+}
+
+// WhichImage is the advice after a disk move whose outcome is not known.
+func WhichImage(service string) string {
+	return "before you delete an image, check with 'cmand record list " + service + "' which one the VM uses"
+}
+
+// RecordDurable reports whether all members have stored the newest record of a VM, and no later quorum can miss it.
+// A two_node pair that does not wait for newer state gives only the first guarantee.
+func (m *Manager) RecordDurable(name string) bool {
+	status := m.RecordStatus(name)
+	return m.Quorate && status != nil && status.Current() && m.EpochStampDurable()
+}
+
+// DiskSwitchObstacle returns why a guest must not be paused for the switch to a new image, or "". The pause lasts
+// until the record is durable.
+func (m *Manager) DiskSwitchObstacle(name string) string {
+	mayMissRecord := m.conf.DisjointQuorums() && !m.conf.WaitsIfStale()
+	for id, n := range m.allNodes {
+		if state := n.unsettled(); state != "" && !n.leaves() {
+			return reason.New(whyUnsettled, m.nodeName(id), state).String()
+		}
+		if mayMissRecord && !n.isMember() {
+			return m.nodeName(id) + " is offline, and could later start the VM on its old image"
+		}
+	}
+	switch {
+	case m.inMaintenance():
+		return reason.New(whyInMaintenance).String()
+	case !m.RecordDurable(name):
+		return "not all members have stored the VM record; see clusvcadm --sync " + name
+	}
+	return ""
+}

@@ -1,0 +1,124 @@
+// Package diskuse finds the VMs that have the same UUID or disk. It never calls libvirt, so that a libvirt hook may
+// use it.
+package diskuse
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// VM is the identity and the storage of one VM.
+type VM struct {
+	Service string `json:",omitempty"` // the service that runs it; empty for an unmanaged domain
+	Name    string
+	UUID    string  `json:",omitempty"`
+	Images  []Image `json:",omitempty"`
+	// Disks and Former are those of the VM's record. They are set only if the VM has left an image.
+	Disks  []vmrecord.Disk `json:",omitempty"`
+	Former []string        `json:",omitempty"`
+}
+
+// Image is a writable disk, or one of its backing files.
+type Image struct {
+	// Names has the name in the definition, and then its other spellings. They can contain credentials.
+	Names     []string
+	Backing   bool `json:",omitempty"`
+	Shareable bool `json:",omitempty"`
+	Local     bool `json:",omitempty"` // the name means another image on each node
+	LastRun   bool `json:",omitempty"` // the VM's next start does not use it
+}
+
+// Of describes a domain. `resolve` returns the path behind a link or a pool volume.
+func Of(d domxml.Domain, resolve vmrecord.Resolver) VM {
+	vm := VM{Name: d.Name, UUID: d.UUID}
+	for _, disk := range d.Disks {
+		vm.add(disk, resolve)
+	}
+	return vm
+}
+
+func (vm *VM) add(disk domxml.Disk, resolve vmrecord.Resolver) {
+	if !disk.Durable() {
+		return
+	}
+	for _, d := range (domxml.Domain{Disks: []domxml.Disk{disk}}).Images() {
+		names := namesOf(d, resolve)
+		if len(names) > 0 && !slices.ContainsFunc(vm.Images, func(i Image) bool { return i.Names[0] == names[0] }) {
+			vm.Images = append(vm.Images, Image{Names: names, Backing: bool(d.ReadOnly), Shareable: bool(d.Shareable)})
+		}
+	}
+}
+
+// namesOf returns the spellings of an image. Two servers can export the same name, except with iSCSI.
+func namesOf(d domxml.Disk, resolve vmrecord.Resolver) (names []string) {
+	s := d.Source
+	if s.Protocol == "" {
+		return slices.Compact([]string{d.Image(), resolve(d.Image())})
+	}
+	if s.Protocol == "iscsi" || len(s.Hosts) == 0 {
+		return []string{d.Image() + s.Config.File}
+	}
+	for _, server := range s.Hosts {
+		if server.Name != "" { // a UNIX socket is local
+			names = append(names, d.Image()+"@"+server.Name+":"+server.Port)
+		}
+	}
+	return names
+}
+
+// Only returns the VM with the images that satisfy a predicate.
+func (vm VM) Only(keep func(Image) bool) VM {
+	vm.Images = slices.DeleteFunc(slices.Clone(vm.Images), func(i Image) bool { return !keep(i) })
+	return vm
+}
+
+// NextStart returns the VM with the images on which its next start could meet a guest of another node. On one node,
+// QEMU's own lock refuses the second guest.
+func (vm VM) NextStart() VM { return vm.Only(func(i Image) bool { return !i.LastRun && !i.Local }) }
+
+// Conflicts returns a test for the VMs that must not run beside vm: one of the two writes to an image of the other,
+// and they do not both declare it shareable.
+func (vm VM) Conflicts() func(other VM) bool {
+	byName, byDevice := map[string]Image{}, map[string]Image{}
+	for _, image := range vm.Images {
+		for _, name := range image.Names {
+			byName[name] = image
+			for _, number := range overlappingDevices(name) {
+				byDevice[number] = image
+			}
+		}
+	}
+	return func(other VM) bool {
+		for _, theirs := range other.Images {
+			for _, name := range theirs.Names {
+				ours, same := byName[name]
+				if !same && len(byDevice) > 0 {
+					ours, same = byDevice[deviceNumber(name)]
+				}
+				if harmless := ours.Backing && theirs.Backing || ours.Shareable && theirs.Shareable; same && !harmless {
+					return true
+				}
+			}
+		}
+		return false
+	}
+}
+
+// SameUUID reports whether both VMs have a UUID, and it is the same.
+func (vm VM) SameUUID(other VM) bool { return vm.UUID != "" && domxml.SameUUID(vm.UUID, other.UUID) }
+
+// Rivals returns the services of the other VMs that conflict with vm.
+func (vm VM) Rivals(all []VM) (services []string) {
+	conflicts := vm.Conflicts()
+	for _, other := range all {
+		if other.Name != vm.Name && conflicts(other) {
+			services = append(services, other.Service)
+		}
+	}
+	return services
+}
+
+// Writing returns the VM without its backing files. A tool that inspects a disk through an overlay does no harm.
+func (vm VM) Writing() VM { return vm.Only(func(i Image) bool { return !i.Backing }) }

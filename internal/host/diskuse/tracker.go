@@ -1,0 +1,169 @@
+package diskuse
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	// lookupTime limits all reads of one call. An image on storage that hangs is compared by its name only.
+	lookupTime    = 2 * time.Second
+	parallelReads = 8
+)
+
+// Tracker describes the managed VMs for one node. It is safe for concurrent use.
+type Tracker struct {
+	Node    cluster.NodeID
+	Records *vmrecord.Store
+	// File reads the XML file of a VM, as vmrecord.Host.DefinitionFile does.
+	File func(context.Context, conf.Service) (vmrecord.XMLFile, error)
+	// MayRun reports whether a VM's failover domain allows this node.
+	MayRun func(*conf.Config, *conf.Service) bool
+	// StatusDir holds libvirt's status files of running domains.
+	StatusDir string
+
+	entries   sync.Map // entry by service name
+	paths     sync.Map // the latest result of Resolve, by image
+	resolving sync.Map // the images whose Resolve has not returned
+}
+
+// entry is a VM as one record and one configuration describe it.
+type entry struct {
+	VM
+	hash string
+	conf *conf.Config
+}
+
+// All returns the managed VMs. It reads a VM's XML file and links again if its record or the configuration has
+// changed, or if `reread` selects its service.
+func (t *Tracker) All(ctx context.Context, c *conf.Config, reread func(service string) bool) []VM {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	all := make([]VM, 0, len(c.Services))
+	var due []*conf.Service
+	for i := range c.Services {
+		svc := &c.Services[i]
+		for _, name := range svc.VMs {
+			all = append(all, VM{Service: svc.FullName(), Name: name})
+		}
+		if svc.VM == nil {
+			continue
+		}
+		name := svc.FullName()
+		cached, _ := t.entries.Load(name)
+		if e, _ := cached.(entry); e.conf == c && e.hash == t.Records.Hash(name) && !reread(name) {
+			all = append(all, e.VM)
+		} else {
+			due = append(due, svc)
+		}
+	}
+	return append(all, wait.Map(due, parallelReads, func(svc *conf.Service) VM { return t.read(ctx, c, svc) })...)
+}
+
+// Cached is the argument of All that selects no service.
+func Cached(string) bool { return false }
+
+// kernelName matches the device names that depend on the order in which a host has found its disks.
+var kernelName = regexp.MustCompile(`^/dev/(sd|vd|nvme|dm-|mapper/mpath)`)
+
+func (t *Tracker) read(ctx context.Context, c *conf.Config, svc *conf.Service) VM {
+	// The start of the VM reports the errors. Whatever is readable counts here.
+	stored, _ := wait.Call(ctx, func(context.Context) (vmrecord.Copy, error) { return t.Records.Newest(svc.FullName()) })
+	file, _ := t.File(ctx, *svc)
+	record, _ := stored.ForFile(file, t.Node)
+	resolve := func(image string) string { return t.resolve(ctx, image) }
+	var vm VM
+	if domain, err := domxml.Open(cmp.Or(file.Text, record.Definition)); err == nil {
+		if !record.File.Other {
+			record.Apply(domain, vmrecord.Unresolved)
+		}
+		vm = Of(domain.Domain, resolve)
+	}
+	next := len(vm.Images)
+	for _, d := range record.Disks {
+		if disk, err := domxml.ParseDisk(d.XML); err == nil {
+			vm.add(disk, resolve)
+		}
+		if d.XML = ""; len(record.File.Former) > 0 {
+			vm.Disks, vm.Former = append(vm.Disks, d), record.File.Former
+		}
+	}
+	for i := range vm.Images {
+		image := &vm.Images[i]
+		image.LastRun, image.Local = i >= next, record.Storage[image.Names[0]].Kind == vmrecord.LocalStorage
+	}
+	if !t.MayRun(c, svc) {
+		vm = vm.Only(func(i Image) bool { return !i.Local && !kernelName.MatchString(i.Names[0]) })
+	}
+	vm.Service, vm.Name, vm.UUID = svc.FullName(), svc.Name, cmp.Or(vm.UUID, record.UUID)
+	if previous, known := t.entries.Load(vm.Service); known && ctx.Err() != nil && stored.Version.IsZero() {
+		return previous.(entry).VM
+	}
+	t.entries.Store(vm.Service, entry{vm, stored.Version.Hash, c})
+	return vm
+}
+
+// resolve is Resolve with a timeout. Storage that hangs costs one thread for each image.
+func (t *Tracker) resolve(ctx context.Context, image string) string {
+	if _, pending := t.resolving.LoadOrStore(image, true); !pending {
+		wait.Call(ctx, func(context.Context) (struct{}, error) {
+			defer t.resolving.Delete(image)
+			t.paths.Store(image, Resolve(image))
+			return struct{}{}, nil
+		})
+	}
+	if path, known := t.paths.Load(image); known {
+		return path.(string)
+	}
+	return image
+}
+
+// Rivals returns the services that must not run while a VM does.
+func (t *Tracker) Rivals(ctx context.Context, c *conf.Config, service string) []string {
+	all := t.All(ctx, c, func(name string) bool { return name == service })
+	if i := slices.IndexFunc(all, func(vm VM) bool { return vm.Service == service }); i >= 0 {
+		return all[i].NextStart().Rivals(all)
+	}
+	return nil
+}
+
+// Unmanaged returns the running domains of this node that have no VM record, because they are no <vm> service.
+func (t *Tracker) Unmanaged(ctx context.Context, c *conf.Config) (guests []VM) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	entries, _ := os.ReadDir(t.StatusDir) // it is missing until libvirtd has run
+	for _, e := range entries {
+		if name, ok := strings.CutSuffix(e.Name(), ".xml"); ok && c.Service("vm:"+name) == nil {
+			text, _ := os.ReadFile(filepath.Join(t.StatusDir, e.Name())) // the domain may just have stopped
+			if domain, err := domxml.ParseStatus(string(text)); err == nil {
+				guests = append(guests, Of(domain, func(image string) string { return t.resolve(ctx, image) }).Writing())
+			}
+		}
+	}
+	return guests
+}
+
+// UserAmong returns the name of a guest that has the UUID of a managed VM or writes to one of its images, or "".
+func (t *Tracker) UserAmong(ctx context.Context, c *conf.Config, svc *conf.Service, guests []VM) string {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	vm := t.read(ctx, c, svc).NextStart()
+	conflicts := vm.Conflicts()
+	if i := slices.IndexFunc(guests, func(g VM) bool { return vm.SameUUID(g) || conflicts(g) }); i >= 0 {
+		return guests[i].Name
+	}
+	return ""
+}

@@ -1,0 +1,56 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/domxml"
+)
+
+// DropBrokenCheckpoints deletes the checkpoints of a running VM whose bitmaps are lost, as after a crash. libvirt can
+// neither use nor delete them, which fails even a full backup. The result describes them, or is empty.
+func (h *Host) DropBrokenCheckpoints(ctx context.Context, name string) string {
+	dropped, err := onState(ctx, h.at(name)[0], name, withDomain(name, func(d *libvirt.Domain) (dropped []string, err error) {
+		present, err := readMetadata(d)
+		for _, c := range slices.Backward(present.Checkpoints) {
+			valid, verdict := d.CreateCheckpointXML(c.XML, libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE|libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE_VALIDATE)
+			if verdict == nil {
+				valid.Free()
+			} else if hasCode(verdict, libvirt.ERR_CHECKPOINT_INCONSISTENT) {
+				dropped, err = slices.Insert(dropped, 0, c.Name), errors.Join(err, dropCheckpoint(d, c.XML))
+			}
+		}
+		return dropped, err
+	}))
+	if err != nil {
+		h.note(name, "cannot check the backup checkpoints: "+err.Error())
+	}
+	if len(dropped) == 0 {
+		return ""
+	}
+	text := "the next backup must be a full one, because these checkpoints have lost their bitmaps: " + strings.Join(dropped, ", ")
+	h.note(name, text)
+	return text
+}
+
+// dropCheckpoint deletes a checkpoint one disk at a time. libvirt deletes no bitmap if one is missing, and a bitmap
+// that remains would block a new checkpoint with the same name.
+func dropCheckpoint(d *libvirt.Domain, text string) error {
+	for _, part := range domxml.SplitCheckpoint(text) {
+		c, err := d.CreateCheckpointXML(part, libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE)
+		if err != nil {
+			return err
+		}
+		if c.Delete(0) != nil {
+			err = c.Delete(libvirt.DOMAIN_CHECKPOINT_DELETE_METADATA_ONLY)
+		}
+		if c.Free(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,205 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// PlanDiskMove completes a move of which only the disk and the target are known, or explains why it is impossible on
+// this node. An empty mv.Disk selects the only writable disk.
+//
+// For the other nodes, it returns the VM's XML with `probe` as its only disk. That is the target device, or an empty
+// file beside the target, which the caller must remove with RemoveProbe.
+func (h *Host) PlanDiskMove(ctx context.Context, name string, mv cluster.DiskMove) (_ cluster.DiskMove, probe, probeXML string, _ error) {
+	if busy, err := h.Busy(ctx, name); busy != "" || err != nil {
+		return mv, "", "", cmp.Or(err, error(cluster.BusyError(busy)))
+	}
+	source, err := onMove(ctx, h, name, func(d *libvirt.Domain) (sourceDisk, error) { return readSourceDisk(d, mv.Disk) })
+	if err != nil {
+		return mv, "", "", err
+	}
+	target, err := h.ExamineTarget(ctx, mv.To)
+	disk := source.live.Disks[source.index]
+	planned := mv
+	planned.Disk, planned.From, planned.Size = disk.Target.Dev, domxml.DisksOf(source.live.String())[source.index].Source, source.size
+	planned.Device, planned.Format, probe = target.Device, targetFormat(mv.To, target.IsDevice, disk.Driver.Type), mv.To
+	switch {
+	case err != nil:
+	case target.IsDevice && target.Size < source.size && target.User == "":
+		err = fmt.Errorf("%s has %d bytes, but disk %s has %d", mv.To, target.Size, planned.Disk, source.size)
+	case target.IsDevice:
+	case target.Exists:
+		err = fmt.Errorf("%s already exists", mv.To)
+	case storage.IsDevice(mv.To):
+		err = fmt.Errorf("the device %s does not exist on %s; activate it there first", mv.To, h.node)
+	default:
+		probe = filepath.Join(filepath.Dir(mv.To), probePrefix+rand.Text())
+		err = h.createImage(ctx, probe, planned.From)
+	}
+	if err != nil {
+		return mv, "", "", err
+	}
+	for i := range slices.Backward(source.live.Disks) {
+		if i != source.index {
+			source.live.DetachDisk(i)
+		}
+	}
+	err = source.live.ReplaceImage(0, domxml.ImageXML(probe, "raw", target.IsDevice, 0))
+	return planned, probe, source.live.String(), err
+}
+
+const probePrefix = ".cmand-probe-"
+
+// RemoveProbe removes the file that PlanDiskMove has created, if any.
+func (h *Host) RemoveProbe(ctx context.Context, probe string) {
+	if strings.HasPrefix(filepath.Base(probe), probePrefix) {
+		h.discardTarget(ctx, probe) // an empty file is harmless
+	}
+}
+
+type sourceDisk struct {
+	live  *domxml.Document
+	index int
+	size  uint64
+}
+
+func readSourceDisk(d *libvirt.Domain, target string) (s sourceDisk, _ error) {
+	text, err := d.GetXMLDesc(0)
+	if err == nil {
+		s.live, err = domxml.Open(text)
+	}
+	metadata, metadataErr := readMetadata(d)
+	if err = cmp.Or(err, metadataErr); err != nil {
+		return s, err
+	}
+	var writable []string
+	for _, disk := range s.live.Disks {
+		if disk.Durable() {
+			writable = append(writable, disk.Target.Dev)
+		}
+	}
+	if target == "" && len(writable) == 1 {
+		target = writable[0]
+	}
+	if !slices.Contains(writable, target) {
+		return s, fmt.Errorf("name one of the VM's writable disks with --disk: %s", cmp.Or(strings.Join(writable, ", "), "it has none"))
+	}
+	s.index = s.live.DiskIndex(target)
+	switch disk := s.live.Disks[s.index]; {
+	case bool(disk.Shareable):
+		return s, fmt.Errorf("disk %s is shareable, and other VMs would keep the old image", target)
+	case disk.Device == "lun":
+		return s, fmt.Errorf("disk %s passes a LUN through to the guest", target)
+	case disk.Encrypted():
+		return s, fmt.Errorf("disk %s is encrypted, and the copy would not be", target)
+	case len(metadata.Snapshots) > 0:
+		return s, fmt.Errorf("the copy would lack the snapshot %s; delete the VM's snapshots first", metadata.Snapshots[0].Name)
+	}
+	info, err := d.GetBlockInfo(target, 0)
+	if err == nil {
+		s.size = info.Capacity
+	}
+	return s, err
+}
+
+// targetFormat returns the format of a new image. A device is raw, because qcow2 can outgrow it.
+func targetFormat(path string, isDevice bool, source string) string {
+	switch extension := filepath.Ext(path); {
+	case isDevice || extension == ".raw":
+		return "raw"
+	case extension == ".qcow2" || source != "raw":
+		return "qcow2"
+	}
+	return "raw"
+}
+
+// createImage creates an empty file with the owner and mode of the image `like`, if that is a file. They matter
+// where libvirt does not change the owner itself.
+func (h *Host) createImage(ctx context.Context, path, like string) error {
+	_, err := onStorage(ctx, h, filepath.Dir(path), func() (none struct{}, _ error) {
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return none, fmt.Errorf("cannot create a file in %s: %w", filepath.Dir(path), errors.Unwrap(err))
+		}
+		if st := new(unix.Stat_t); unix.Stat(like, st) == nil && st.Mode&unix.S_IFMT == unix.S_IFREG {
+			f.Chmod(fs.FileMode(st.Mode).Perm()) // QEMU reports it if it cannot open the file
+			f.Chown(int(st.Uid), int(st.Gid))
+		}
+		return none, f.Close()
+	})
+	return err
+}
+
+// ExamineTarget describes a path on this node.
+func (h *Host) ExamineTarget(ctx context.Context, path string) (cluster.DiskTarget, error) {
+	return onStorage(ctx, h, path, func() (t cluster.DiskTarget, _ error) {
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+			return t, nil
+		}
+		info, err := os.Stat(path)
+		if err != nil {
+			return t, err
+		}
+		if t.Exists, t.IsDevice = true, info.Mode().Type() == fs.ModeDevice; !t.IsDevice {
+			return t, nil
+		}
+		t.Device = (&storage.Survey{Limit: h.limits.storage}).DeviceID(ctx, path)
+		f, err := os.OpenFile(path, os.O_RDONLY|unix.O_EXCL, 0)
+		if errors.Is(err, unix.EBUSY) {
+			t.User = path + " is mounted, or is part of another device"
+		}
+		if err != nil {
+			return t, nil // a DRBD secondary cannot be opened either
+		}
+		size, err := f.Seek(0, io.SeekEnd)
+		f.Close()
+		signature, signatureErr := signatureOf(ctx, path)
+		if t.Size = uint64(size); signature != "" {
+			t.User = fmt.Sprintf("%s contains data (%s); if you no longer need it, run 'wipefs --all %[1]s; blkdiscard --zeroout --length 1M %[1]s'", path, signature)
+		}
+		return t, cmp.Or(err, signatureErr)
+	})
+}
+
+// signatureOf names the file system, partition table or image on a device, or returns "".
+func signatureOf(ctx context.Context, device string) (string, error) {
+	f, err := os.Open(device)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	magic := make([]byte, 4)
+	if _, err := f.ReadAt(magic, 0); err == nil && string(magic) == "QFI\xfb" {
+		return "qcow2", nil
+	}
+	found, err := storage.LocalShell(ctx, "wipefs --noheadings --output TYPE "+cluster.ShellWord(device))
+	return strings.Join(slices.Compact(strings.Fields(found)), ", "), err
+}
+
+// discardTarget removes a file that a move has created. On a device, it erases the signatures that the move has
+// copied, so that the move can be repeated.
+func (h *Host) discardTarget(ctx context.Context, path string) error {
+	_, err := onStorage(ctx, h, path, func() (string, error) {
+		if info, err := os.Stat(path); err == nil && info.Mode().Type() == fs.ModeDevice {
+			return storage.LocalShell(ctx, "wipefs --all "+cluster.ShellWord(path))
+		}
+		return "", os.Remove(path)
+	})
+	return err
+}

@@ -1,0 +1,56 @@
+package startguard
+
+import (
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/atomicfile"
+)
+
+// Start is the start of a domain that concerns a managed VM.
+type Start struct {
+	Service string
+	// Objection is why no node may start this domain.
+	Objection string
+	// Rivals are the other services that have one of its disks.
+	Rivals []string
+}
+
+// Examine compares a domain that libvirt is about to start with the managed VMs. It returns nil for an unrelated
+// one. It accesses only the domain's own storage.
+//
+// Without an index, the names of the VM records stand in for it. A damaged index thus stops no unrelated guest.
+func (g Guard) Examine(name, definition string) *Start {
+	vms, err := g.readIndex()
+	if err != nil {
+		services, _ := vmrecord.InStateDir(g.StateDir, atomicfile.Disk{}).Services()
+		if slices.Contains(services, "vm:"+name) {
+			return &Start{Service: "vm:" + name}
+		}
+		return nil
+	}
+	domain, _ := domxml.Parse(definition) // the name alone identifies a domain that cannot be read
+	domain.Name = name
+	guest := diskuse.Of(domain, diskuse.Resolve).Writing()
+	rivals := guest.Rivals(vms)
+	if i := slices.IndexFunc(vms, func(vm diskuse.VM) bool { return vm.Name == name }); i >= 0 {
+		start := &Start{Service: vms[i].Service, Rivals: rivals}
+		if err := vmrecord.CheckFormer(domain, vms[i].Disks, vms[i].Former, diskuse.Resolve); err != nil {
+			start.Objection = fmt.Sprintf("%v; correct the definition, or disable the VM and run '%s'", err, vmrecord.ForgetCommand(start.Service))
+		}
+		return start
+	}
+	objection := func(service, what string) *Start {
+		return &Start{Service: service, Objection: fmt.Sprintf("the domain %s has %s; use 'clusvcadm -e %s' to start that VM, or give the domain its own", name, what, service)}
+	}
+	if i := slices.IndexFunc(vms, guest.SameUUID); i >= 0 {
+		return objection(vms[i].Service, "its UUID")
+	}
+	if len(rivals) > 0 {
+		return objection(rivals[0], "one of its disks")
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+// Package startguard keeps libvirt from starting a managed VM where the cluster does not allow it. cmand installs a
+// libvirt hook (hook.sh) and an index of the managed VMs. The hook admits cmand's own starts, migrations and
+// unrelated guests without asking cmand. It refuses every other start, unless cmand allows it.
+package startguard
+
+import (
+	"bytes"
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/atomicfile"
+)
+
+// HookFile is the hook. libvirt runs it after a site's /etc/libvirt/hooks/qemu.
+const HookFile = "/etc/libvirt/hooks/qemu.d/fangnetz"
+
+//go:embed hook.sh
+var hookScript string
+
+const fileFormat = 1
+
+// Guard is the start guard of this node.
+type Guard struct {
+	Root             string // prefix of libvirt's paths; empty except in tests
+	RunDir, StateDir string
+	// Command runs cmand with these directories.
+	Command []string
+}
+
+// index lists the managed VMs. It is kept in the state directory, so that it is there before cmand starts.
+type index struct {
+	Format int
+	VMs    []diskuse.VM
+}
+
+func (g Guard) indexFile() string { return filepath.Join(g.StateDir, "guard.json") }
+
+func (g Guard) runFile(names ...string) string {
+	return filepath.Join(g.RunDir, "guard", filepath.Join(names...))
+}
+
+func (g Guard) readIndex() ([]diskuse.VM, error) {
+	var i index
+	text, err := os.ReadFile(g.indexFile())
+	if err == nil && (json.Unmarshal(text, &i) != nil || i.Format != fileFormat) {
+		err = fmt.Errorf("%s is not a list of VMs in format %d", g.indexFile(), fileFormat)
+	}
+	return i.VMs, err
+}
+
+func (g Guard) script() string {
+	var words []string
+	for _, word := range g.Command {
+		words = append(words, cluster.ShellWord(word))
+	}
+	return strings.NewReplacer("@DIR@", cluster.ShellWord(g.runFile()), "@ROOT@", g.Root, "@PROGRAM@", words[0], "@COMMAND@", strings.Join(words, " ")).Replace(hookScript)
+}
+
+// Install writes the index and the hook, unless they are current. `awaitLibvirt` returns when libvirt's daemon
+// accepts connections; until then it ignores a request to look for hooks.
+func (g Guard) Install(vms []diskuse.VM, awaitLibvirt func() error) error {
+	slices.SortFunc(vms, func(a, b diskuse.VM) int { return strings.Compare(a.Name, b.Name) })
+	text, err := json.Marshal(index{fileFormat, vms})
+	if err == nil && !hasContent(g.indexFile(), text) {
+		err = atomicfile.Replace(g.indexFile(), text, 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	hook, unloaded := g.Root+HookFile, g.runFile("unloaded")
+	if !hasContent(hook, []byte(g.script())) || !g.Installed() {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(hook), 0o755), writeFile(unloaded, nil)); err != nil {
+			return err
+		}
+		// libvirt runs every executable file in the directory, so the temporary file must not be one.
+		if err := errors.Join(removeFile(hook), atomicfile.Replace(hook, []byte(g.script()), 0o644), os.Chmod(hook, 0o755)); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Stat(unloaded); err != nil {
+		return nil
+	}
+	if err := g.reloadLibvirt(awaitLibvirt); err != nil {
+		return fmt.Errorf("libvirt has not loaded the hook: %w", err)
+	}
+	return os.Remove(unloaded)
+}
+
+// Installed reports whether the hook exists and is executable.
+func (g Guard) Installed() bool {
+	info, err := os.Stat(g.Root + HookFile)
+	return err == nil && info.Mode()&0o100 != 0
+}
+
+// reloadLibvirt makes a running daemon look for hooks, which it otherwise does only at its start.
+func (g Guard) reloadLibvirt(await func() error) error {
+	for _, daemon := range []string{"libvirtd", "virtqemud"} {
+		text, _ := os.ReadFile(g.Root + "/run/" + daemon + ".pid") // without the file, the daemon does not run
+		pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+		if pid <= 0 || !hasContent(fmt.Sprintf("/proc/%d/comm", pid), []byte(daemon+"\n")) {
+			continue
+		}
+		if err := await(); err != nil {
+			return err
+		}
+		if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Remove removes the hook and the index.
+func (g Guard) Remove() error {
+	return errors.Join(removeFile(g.Root+HookFile), removeFile(g.indexFile()))
+}
+
+// Starting tells the hook that this process starts a VM, until `ended` is called. The mark is a link that dangles if
+// the process dies. Without it, the hook asks cmand, so errors are ignored.
+func (g Guard) Starting(vm string) (ended func()) {
+	mark := g.runFile("starting", filepath.Base(vm))
+	os.MkdirAll(filepath.Dir(mark), 0o700)
+	os.Remove(mark)
+	os.Symlink("/proc/"+strconv.Itoa(os.Getpid()), mark)
+	return func() { os.Remove(mark) }
+}
+
+// ForgetStarts removes the marks of an earlier cmand, whose process ID may be used again.
+func (g Guard) ForgetStarts() error { return os.RemoveAll(g.runFile("starting")) }
+
+func hasContent(file string, want []byte) bool {
+	text, err := os.ReadFile(file)
+	return err == nil && bytes.Equal(text, want)
+}
+
+func writeFile(file string, text []byte) error {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Replace(file, text, 0o600)
+}
+
+func removeFile(file string) error {
+	if _, err := os.Lstat(file); err != nil {
+		return nil // also on a read-only file system
+	}
+	return os.Remove(file)
+}
