@@ -99,6 +99,7 @@ func checks() []check {
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},
 		// The readiness check is last, because its findings alone can reach maxFindings.
+		{"start guard", startGuard},
 		{"readiness", vmReadiness},
 	}
 }

@@ -69,7 +69,7 @@ func locks(_ context.Context, h *host, out *notes) error {
 		return err
 	}
 	if manager == "" || manager == "nop" {
-		out.advise("editor /etc/libvirt/qemu.conf # lock_manager = \"lockd\"", "libvirt disk locking is disabled (lock_manager in qemu.conf); only fencing and QEMU's file locks prevent two nodes from writing to the same disk")
+		out.advise("editor /etc/libvirt/qemu.conf # lock_manager = \"lockd\"; for block devices also file_lockspace_dir in qemu-lockd.conf", "libvirt disk locking is disabled (lock_manager in qemu.conf); only fencing and QEMU's file locks prevent two nodes from writing to the same disk")
 		return nil
 	}
 	spaces := lines(h.read("/etc/libvirt/qemu-" + manager + ".conf"))
