@@ -326,6 +326,9 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 	if err := h.stop(ctx, true); err != nil {
 		return fmt.Errorf("cannot disable cmand: %w", err)
 	}
+	if err := c.undefineVMs(ctx, h, name, l.config); err != nil {
+		return fmt.Errorf("cannot undefine the cluster's VMs: %w", err)
+	}
 	names := fmt.Sprintf("s=%s; k=%s; r=%s; f=%s; ", ssh.Quote(h.stateDir), ssh.Quote(key), ssh.Quote(c.runDir), ssh.Quote(h.conf))
 	if _, err := h.script(ctx, names+eraseScript, ""); err != nil {
 		return err
