@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"fangnetz/internal/api/wire"
@@ -25,18 +24,19 @@ func (c *command) abort(ctx context.Context, q options) int {
 		fmt.Fprintln(c.stderr, "Cannot use '--abort' with '-m', '-n', '-F' or '--dry-run'")
 		return 1
 	}
-	if !strings.Contains(q.service, ":") {
-		q.service = "vm:" + q.service
-	}
+	q.service = q.vm()
 	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
 	defer cancel()
+	st, err := c.status(ctx)
+	if mv := st.Service(q.service).DiskMove; mv.Active() {
+		return c.abortDiskMove(ctx, q.service, *mv)
+	}
 	fmt.Fprintf(c.stdout, "Aborting the migration of %s...", q.service)
 	end := func(r cluster.Result, out io.Writer, format string, args ...any) int {
 		fmt.Fprintln(c.stdout, r)
 		fmt.Fprintf(out, format+"\n", args...)
 		return r.ExitStatus()
 	}
-	st, err := c.status(ctx)
 	source := st.Service(q.service).Owner
 	if err == nil {
 		err = c.client.AbortMigration(ctx, q.service)

@@ -95,10 +95,11 @@ type moves struct {
 	total  int                       // number of services on the node at the beginning
 	owner  map[string]cluster.NodeID // the node on which each service last ran
 	size   map[string]uint64         // memory size of each VM whose migration was shown
+	busy   map[string]string         // why each VM was last shown as busy
 }
 
 func newMoves(st cluster.Status, node cluster.NodeID, back bool) *moves {
-	m := &moves{node: node, back: back, before: st, owner: map[string]cluster.NodeID{}, size: map[string]uint64{}}
+	m := &moves{node: node, back: back, before: st, owner: map[string]cluster.NodeID{}, size: map[string]uint64{}, busy: map[string]string{}}
 	for _, s := range st.Services {
 		if s.State == cluster.Started {
 			m.owner[s.Name] = s.Owner
@@ -144,6 +145,11 @@ func (m *moves) lines(ev wire.Event) []string {
 		}
 	}
 	for _, s := range ev.Status.Services {
+		if waits := !m.back && s.Owner == m.node && s.Busy != ""; waits && m.busy[s.Name] != s.Busy {
+			m.busy[s.Name] = s.Busy
+			delete(m.size, s.Name)
+			lines = append(lines, fmt.Sprintf("Waiting for %s, which is busy: %s", s.Name, s.Busy))
+		}
 		before := m.owner[s.Name]
 		if s.State != cluster.Started || s.Owner == before {
 			continue // the service is still moving, or has not moved

@@ -14,8 +14,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,7 +31,8 @@ var version = "unknown" // set by the linker
 
 // long lists the long options, which RHCS did not have.
 var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:",
-	"reboot::", "cancel-reboot", "if-needed", "stop-vms", "no-wait", "hook-timeout:", "boot-timeout:"}
+	"reboot::", "cancel-reboot", "if-needed", "stop-vms", "no-wait", "hook-timeout:", "boot-timeout:",
+	"hold:", "hold-timeout:", "move-disk:", "disk:", "to:", "bandwidth:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -58,6 +62,30 @@ type options struct {
 	dryRun   bool
 	force    bool
 	reboot   rebootOptions
+	// values holds the arguments of the options in valueOptions, and `command` the words after "--".
+	values  map[string]string
+	command []string
+}
+
+// valueOptions maps the options that belong to one action to that action.
+var valueOptions = map[string]cluster.Verb{"hold-timeout": holdVerb, "disk": moveDiskVerb, "to": moveDiskVerb, "bandwidth": moveDiskVerb}
+
+// number returns the value of such an option, or 0 if it was not given.
+func (q options) number(option string, limit int, unit string) (int, error) {
+	text, given := q.values[option]
+	n, err := strconv.Atoi(text)
+	if given && (err != nil || n < 1 || n > limit) {
+		return 0, fmt.Errorf("invalid value %q for '--%s'; use 1 to %d %s", text, option, limit, unit)
+	}
+	return n, nil
+}
+
+// vm returns the service of an action that applies only to VMs, whose type may be omitted.
+func (q options) vm() string {
+	if strings.Contains(q.service, ":") {
+		return q.service
+	}
+	return "vm:" + q.service
 }
 
 // whole reports whether the verb applies to a whole node instead of a service.
@@ -75,7 +103,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 		fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
 		return c.usage(program)
 	}
-	q := options{dryRun: dryRun(args[1:], c.compat.letters)}
+	q := options{dryRun: dryRun(args[1:], c.compat.letters), values: map[string]string{}, command: commandOf(args)}
 	var node *string // argument of --drain or --undrain
 	for opt, err := range getopt.Parse(args[1:], c.compat.letters, long...) {
 		if err != nil {
@@ -100,7 +128,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 			q.force = true
 		case "rebalance":
 			q.verb = cluster.Rebalance
-		case "sync", "abort", "console":
+		case "hold-timeout", "disk", "to", "bandwidth":
+			q.values[opt.Long] = opt.Arg
+		case "sync", "abort", "console", "hold", "move-disk":
 			q.verb, q.service = cluster.Verb(opt.Long), opt.Arg
 		}
 		q.reboot.take(opt)
@@ -143,7 +173,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 
 // noteIgnored names the arguments that have no effect, as in RHCS.
 func (c *command) noteIgnored(q options) {
-	if words := q.reboot.nodes; len(words) > 0 && q.verb != rebootVerb && q.verb != cancelRebootVerb {
+	if words := q.reboot.nodes; len(words) > 0 && !slices.Contains([]cluster.Verb{rebootVerb, cancelRebootVerb, holdVerb, moveDiskVerb}, q.verb) {
 		c.hint("Ignored %s: an action takes one name.", strings.Join(words, " "))
 	}
 	if info := q.verb.Info(); q.target != nil && info.Scope == cluster.ServiceScope && info.Verb != "" && !info.Target {
@@ -156,6 +186,12 @@ func (c *command) noteIgnored(q options) {
 
 // dispatch carries out the verb. node is the argument of --drain and --undrain.
 func (c *command) dispatch(ctx context.Context, q options, node *string) int {
+	for _, option := range slices.Sorted(maps.Keys(q.values)) {
+		if valueOptions[option] != q.verb {
+			fmt.Fprintf(c.stderr, "Cannot use '--%s' without '--%s'\n", option, valueOptions[option])
+			return 1
+		}
+	}
 	switch {
 	case q.force && q.verb != cluster.MaintenanceOn:
 		fmt.Fprintln(c.stderr, "Cannot use '--force' without '--maintenance on'")
@@ -165,6 +201,10 @@ func (c *command) dispatch(ctx context.Context, q options, node *string) int {
 	case q.reboot.given != "":
 		fmt.Fprintf(c.stderr, "Cannot use '--%s' without '--reboot'\n", q.reboot.given)
 		return 1
+	case q.verb == holdVerb:
+		return c.hold(ctx, q)
+	case q.verb == moveDiskVerb:
+		return c.moveDisk(ctx, q)
 	case q.verb == syncVerb:
 		return c.sync(ctx, q)
 	case q.verb == abortVerb:

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
@@ -19,9 +18,7 @@ func (c *command) sync(ctx context.Context, q options) int {
 		fmt.Fprintln(c.stderr, "Cannot use '--sync' with '-m', '-n', '-F' or '--dry-run'")
 		return 1
 	}
-	if !strings.Contains(q.service, ":") {
-		q.service = "vm:" + q.service
-	}
+	q.service = q.vm()
 	fmt.Fprintf(c.stdout, "Synchronizing %s...", q.service)
 	answer, err := c.acrossRestarts(ctx, func() (wire.Answer, error) { return c.client.SyncRecord(ctx, q.service) },
 		func(cluster.Status) bool { return true })
