@@ -30,6 +30,7 @@ func (s *Sim) do(c scenario.Command) {
 		o.patch(h)
 	}
 	s.roll(o)
+	s.useTool(o)
 	switch o.verb {
 	case "cut":
 		s.topology()

@@ -19,7 +19,11 @@ type scheduleGenerator struct {
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "random", schedule: New, share: 14},
+	{name: "random", schedule: New, share: 9},
+	{name: "tools", schedule: NewOtherTools, share: 5, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`disk move of .*: ended$`),
+		regexp.MustCompile(`moves later, because a backup is running`),
+	}},
 	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},

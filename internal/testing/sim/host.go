@@ -68,6 +68,7 @@ type host struct {
 
 	absence
 	patching
+	toolUser
 }
 
 // disk is what outlives a power cut.
@@ -158,6 +159,7 @@ func (h *host) off() {
 	h.disarmed = false
 	h.registered, h.unfenced, h.deceived, h.cut, h.cutBy, h.lied, h.apart = false, false, false, false, nil, nil, false
 	h.PowerOff()
+	h.toolUser = toolUser{}
 	h.bootAfterReboot()
 	if h.ring != nil {
 		h.ring.torn = true
@@ -208,6 +210,7 @@ func (s *Sim) newWorld() *simhost.World {
 	}
 	w.Begins = func(h *simhost.Host, name string, r *simhost.Run) {
 		s.trace(h.ID, "machine %s runs", vmOf(name))
+		s.checkImageAtStart(s.host(h.ID), name, r)
 		s.checkRecordAtStart(s.host(h.ID), name, r)
 		s.lastRan[name] = s.host(h.ID)
 		s.vmStarted(s.host(h.ID), name, r)

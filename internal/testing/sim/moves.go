@@ -9,6 +9,7 @@ import (
 // a pending move in the status, and something holds that move up.
 func (s *Sim) checkMoves(m *rgmanager.Manager) {
 	st := m.Status(1)
+	s.checkIdle(st)
 	for _, svc := range st.Services {
 		if svc.State != cluster.Started || m.Activity(svc.Name) != "" {
 			continue

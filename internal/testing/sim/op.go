@@ -86,6 +86,8 @@ func (p *process) begin(t *local.Task) {
 		d = between(h.rng, 1, 50)
 	case rgmanager.RebootTask:
 		d = p.rebootTaskBegun(a)
+	case local.DiskStep:
+		d = p.diskStepBegun(a)
 	case local.CheckReachable:
 		d = timing.KnetTick.Milliseconds()
 	case rgmanager.Unfence, rgmanager.PowerOn:
@@ -308,7 +310,7 @@ func (o *op) orphan() {
 			})
 			return
 		}
-	case rgmanager.Start, rgmanager.Migrate, rgmanager.Fence, rgmanager.PowerOn, rgmanager.Unfence, rgmanager.Stage, rgmanager.Activate:
+	case rgmanager.Start, rgmanager.Migrate, rgmanager.Fence, rgmanager.PowerOn, rgmanager.Unfence, rgmanager.Stage, rgmanager.Activate, local.DiskStep:
 	default:
 		o.taken = true
 		return

@@ -76,7 +76,7 @@ func (h *host) spawn() {
 	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent = h.disk.intent
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
-	self.Disarmed = h.disarmed
+	self.Disarmed, self.Holds, self.DiskMoves = h.disarmed, h.holds, h.DiskMoves()
 	if h.dog {
 		self.Watchdog = time.Second
 	}

@@ -154,7 +154,7 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 	case cluster.Disable:
 		s.rememberSetting(s.disabled, p, w)
 		s.checkStopped(w)
-	case cluster.Stop:
+	case cluster.Stop, manualStart: // I23: the start guard admits no second copy
 		s.checkStopped(w)
 	case cluster.Enable, cluster.Relocate, cluster.Migrate, cluster.Restart, cluster.Convalesce:
 		s.checkRan(w, r)

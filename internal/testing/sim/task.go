@@ -92,6 +92,10 @@ func (s *Sim) taskPerformed(o *op, end rgmanager.Event) {
 	switch a := o.task.Action.(type) {
 	case rgmanager.Start:
 		s.failing[a.Service] = d.Error != ""
+	case rgmanager.Migrate:
+		if d.Error == "" {
+			s.checkHold(o.p, a)
+		}
 	case rgmanager.Stop:
 		if d.Error != "" && !d.Unstarted {
 			s.disturbService(failedStop, a.Service)

@@ -62,6 +62,12 @@ func (s *Sim) writeTPMs() {
 // third notification is lost, unless it is `reliable` like libvirt's event for a snapshot.
 func (h *host) changeVM(name string, reliable bool) {
 	s, p := h.s, h.proc
+	if h.Runs[name].Health.Fault == cluster.FaultSuspended {
+		return
+	}
+	if !h.Runs[name].Manual && !h.cut {
+		h.WriteDisk(name)
+	}
 	h.WriteTPM(name)
 	s.trace(h.ID, "%s writes %d to its TPM", name, h.TPM[name])
 	if p == nil {
