@@ -80,7 +80,7 @@ func (f *fullHost) startFangnetz(b *testing.B) {
 	}
 	for _, h := range f.Hosts {
 		must(b, h.WriteFile(confFile, fmt.Sprintf(`<cluster name="full" config_version="1"><totem token="%d"/><fence_daemon post_join_delay="300"/>
-<clusternodes>%s</clusternodes><fencedevices>%s</fencedevices><rm>%s</rm></cluster>`, fullHostToken, &nodes, &devices, &vms), 0o640))
+<clusternodes>%s</clusternodes><fencedevices>%s</fencedevices><rm start_guard="1">%s</rm></cluster>`, fullHostToken, &nodes, &devices, &vms), 0o640))
 		must(b, h.Start(b.Context(), "cmand"))
 	}
 	awaitOutput(b, f.full, `rgmanager="1"`, len(f.Hosts), "clustat", "-x")

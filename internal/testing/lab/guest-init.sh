@@ -77,6 +77,18 @@ if [ -d /sys/firmware/efi ]; then
 	done
 fi
 
+# With the QEMU guest agent in its initrd, the guest writes to a file system before each count.
+journal=/dev/null
+if [ -x /bin/qemu-ga ]; then
+	for m in virtio_console crc16 crc32c_generic mbcache jbd2 ext4; do
+		insmod /modules/$m.ko 2>/dev/null
+	done
+	mkdir -p /data /var/run
+	mount -t ext4 /dev/vda /data && journal=/data/count
+	until [ -e /dev/vport?p1 ]; do sleep 0.1; done
+	qemu-ga --daemonize --path /dev/vport?p1
+fi
+
 # A read that times out sleeps without starting a process.
 mkfifo /never
 exec 3<>/never
@@ -87,6 +99,7 @@ done
 seq=0
 while :; do
 	seq=$((seq + 1))
+	echo $seq >$journal
 	echo "boot=$boot seq=$seq"
 	read -t 0.1 _ <&3
 done

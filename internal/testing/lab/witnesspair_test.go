@@ -34,7 +34,11 @@ type witnessPair struct {
 
 // newWitnessPair boots the hosts. The test fails if a guest ever runs twice or on old data.
 func newWitnessPair(t *testing.T, guests ...string) *witnessPair {
-	l := rack(t, 2, programs(t)...)
+	return witnessPairIn(t, rack(t, 2, programs(t)...), guests...)
+}
+
+// witnessPairIn is newWitnessPair for a rack whose hosts are off.
+func witnessPairIn(t *testing.T, l *Lab, guests ...string) *witnessPair {
 	p := &witnessPair{story: &story{Lab: l, host1: l.Hosts[0], host2: l.Hosts[1]}, share: newShare(t, "pair")}
 	p.witness = sharePath(p.share.name) + "/witness"
 	for _, h := range l.Hosts {
