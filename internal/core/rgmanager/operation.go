@@ -198,6 +198,14 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	}
 }
 
+// askLateNode searches for a started service that a node's outdated report cannot rule out, as after a migration
+// whose target has restarted cmand. Every move of the service would fail until that node's next status check.
+func (m *Manager) askLateNode(s *service, id cluster.NodeID) {
+	if m.protocol >= featureAskLateNode && s.State == cluster.Started {
+		m.unexpectedState(UnexpectedState{Node: id, Service: s.name})
+	}
+}
+
 // besideMigration returns the nodes that may run a migrating VM, other than its source and target. The result of
 // the migration proves nothing about them.
 func (m *Manager) besideMigration(s *service) cluster.NodeIDs {

@@ -69,6 +69,7 @@ func (m *Manager) probed(ev Probed) {
 			m.migrationResolved(s, ev.Node)
 		}
 		if s.LastOp.N > ev.Op.N {
+			m.askLateNode(s, ev.Node)
 			continue
 		}
 		_, runs := slices.BinarySearch(ev.Running, s.name)

@@ -12,6 +12,7 @@ const (
 const (
 	featureKeepCopies  = 13 // the end of a migration rules out no third node
 	featureIdleGuests  = 13 // fault_fencing spares an idle guest on other storage, and records each guest that it ends
+	featureAskLateNode = 13 // the restarted target of a failed migration is asked again at once
 	featureNameOffline = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
