@@ -10,6 +10,21 @@ export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 CLIENTS  := clustat clusvcadm ccs ccs_tool cman_tool fence_tool fence_ack_manual rg_test cmannotifyd mkqdisk lvmconf
 DAEMONS  := cmand luci
 
+# ARCH=arm64 cross-builds on x86-64, into bin/arm64 and dist/arm64.
+ARCH  :=
+CROSS := $(if $(ARCH),$(filter-out $(shell go env GOHOSTARCH),$(ARCH)))
+BIN   := bin$(CROSS:%=/%)
+DIST  := dist$(CROSS:%=/%)
+ifeq ($(CROSS),arm64)
+export PKG_CONFIG_SYSROOT_DIR := /var/cache/fangnetz-platforms/arm64
+export PKG_CONFIG_LIBDIR := $(PKG_CONFIG_SYSROOT_DIR)/usr/lib/aarch64-linux-gnu/pkgconfig
+export CC := aarch64-linux-gnu-gcc --sysroot=$(PKG_CONFIG_SYSROOT_DIR)
+export GOARCH := arm64
+export CGO_ENABLED := 1
+else ifneq ($(CROSS),)
+$(error cannot cross-build for ARCH=$(ARCH); use ARCH=arm64)
+endif
+
 # All packages but the lab.
 UNITS = $(shell go list ./... | grep -v /internal/testing/lab)
 
@@ -20,7 +35,7 @@ all: build
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' Makefile
 
-# The lists of Debian packages are in internal/testing/lab/deps. No daemon is started or enabled.
+# The lists of packages are in internal/testing/lab/deps. No daemon is started or enabled.
 .PHONY: deps deps-build deps-demo deps-packages deps-bench deps-images deps-long
 deps:          LISTS := demo packages test ## install what `make test` needs
 deps-build:    LISTS :=                    ## install what `make build` needs
@@ -30,14 +45,14 @@ deps-bench:    LISTS := demo bench
 deps-images:   LISTS := demo packages images
 deps-long:     LISTS := demo packages test long
 deps deps-build deps-demo deps-packages deps-bench deps-images deps-long:
-	@./internal/testing/lab/deps.sh build $(LISTS)
+	@./internal/testing/lab/deps.sh build $(LISTS) $(CROSS)
 
 .PHONY: clients daemons
 build: clients daemons ## write the programs to bin/
 clients:
-	CGO_ENABLED=0 go build $(BUILD) -o bin/ $(CLIENTS:%=./cmd/%)
+	CGO_ENABLED=0 go build $(BUILD) -o $(BIN)/ $(CLIENTS:%=./cmd/%)
 daemons:
-	CGO_ENABLED=1 go build $(BUILD) -o bin/ $(DAEMONS:%=./cmd/%)
+	CGO_ENABLED=1 go build $(BUILD) -o $(BIN)/ $(DAEMONS:%=./cmd/%)
 
 demo: deps-demo ## run two nodes through migration and failover; KEEP=1 ends in a shell on host1
 	@echo 'Building Fangnetz'
@@ -69,7 +84,7 @@ test-search: ## run soak tests, fresh seeds, fuzzing and the other mutants in ro
 	@$(SUITE) -long -search $(if $(BUDGET),-budget $(BUDGET)) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
 test-unit: ## run the tests that need neither root nor daemons
-	@$(SUITE) -unit
+	@$(SUITE) -unit $(if $(JOBS),-jobs $(JOBS))
 
 check: ## run gofmt, vet and staticcheck, and check go.mod
 	@! gofmt -l cmd internal | grep . >&2
@@ -128,18 +143,27 @@ pictures: ## regenerate the documentation's screenshots
 	go test -count 1 -run '^TestPictures$$' ./internal/web/luci -shots $(CURDIR)/docs/pictures -only trouble,trouble-phone,vms,service,drain,review,unfenced
 
 # install keeps an existing configuration. Debian's fence_ack_manual is renamed.
+LAYOUT   := $(if $(wildcard /etc/redhat-release /etc/pam.d/password-auth),redhat,debian)
+ifeq ($(LAYOUT),redhat)
+DEFAULTS := /etc/sysconfig
+PAM      := password-auth
+INITD    := /etc/rc.d/init.d
+ZSH      := /usr/share/zsh/site-functions
+LOGS     := [fqr]*.log
+else
 DEFAULTS := /etc/default
 PAM      := common-auth:common-account# what /etc/pam.d/luci includes
 INITD    := /etc/init.d
 ZSH      := /usr/share/zsh/vendor-completions
 LOGS     := *.log
+endif
 LINKS    := ccs_sync:ccs ccs_config_dump:ccs_tool ccs_config_validate:ccs_tool ccs_test:ccs_tool fence_node:fence_tool fence_check:fence_tool group_tool:fence_tool
 DOC      := $(DESTDIR)/usr/share/doc/fangnetz
 BASH     := $(DESTDIR)/usr/share/bash-completion/completions
 SYSTEMD  := $(DESTDIR)/usr/lib/systemd/system
 install: build ## install on this host or under DESTDIR
-	[ -n '$(DESTDIR)' ] || ! command -v dpkg-divert >/dev/null || contrib/packages/deb/preinst install
-	install -D -m 755 -t $(DESTDIR)/usr/sbin $(CLIENTS:%=bin/%) $(DAEMONS:%=bin/%)
+	[ -n '$(DESTDIR)' ] || [ $(LAYOUT) != debian ] || ! command -v dpkg-divert >/dev/null || contrib/packages/deb/preinst install
+	install -D -m 755 -t $(DESTDIR)/usr/sbin $(CLIENTS:%=$(BIN)/%) $(DAEMONS:%=$(BIN)/%)
 	install -m 755 contrib/agents/clulog $(DESTDIR)/usr/sbin
 	install -D -m 644 -t $(DESTDIR)/usr/share/cluster contrib/agents/ocf-shellfuncs
 	install -d $(DESTDIR)/usr/share/man/man5 $(DESTDIR)/usr/share/man/man8
@@ -177,20 +201,31 @@ install: build ## install on this host or under DESTDIR
 	install -d $(DESTDIR)/etc/logrotate.d
 	[ -e $(DESTDIR)/etc/logrotate.d/cmand ] || sed 's,/\*\.log,/$(LOGS),' contrib/etc/logrotate >$(DESTDIR)/etc/logrotate.d/cmand
 	[ -n '$(DESTDIR)' ] || ! command -v systemd-sysusers >/dev/null || { systemd-sysusers cmand.conf && systemd-tmpfiles --create cmand.conf; }
+ifeq ($(LAYOUT),redhat)
+	install -D -m 644 -t $(DESTDIR)/usr/share/selinux/packages contrib/packages/rpm/fangnetz.cil
+	install -m 755 contrib/packages/rpm/prepare-host $(DESTDIR)/usr/lib/fangnetz
+	[ -n '$(DESTDIR)' ] || /usr/lib/fangnetz/prepare-host
+endif
 
 # The packages are reproducible. Between releases, their version includes the commit's time and hash.
 PACKAGED = $(shell contrib/packages/version.sh package $(RELEASE))
-packages: export SOURCE_DATE_EPOCH := $(shell contrib/packages/version.sh time)
-packages: build ## build a .deb and an .rpm in dist/
-	rm -rf dist
-	umask 022 && $(MAKE) -s -o build install DESTDIR=dist/deb
-	install -D -m 755 -t dist/deb/DEBIAN contrib/packages/deb/p*
-	contrib/packages/deb/control.sh dist/deb '$(PACKAGED)' >dist/deb/DEBIAN/control
-	cd dist/deb && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles && find usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums
-	dpkg-deb -Zzstd -z3 --root-owner-group --build dist/deb dist
-	rpmbuild --quiet -bb --build-in-place --define 'released $(PACKAGED)' --define '_topdir $(CURDIR)/dist/rpm' \
-		--define '_rpmdir $(CURDIR)/dist' --define '_build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' contrib/packages/rpm/fangnetz.spec
-	rm -rf dist/deb dist/rpm
+.PHONY: deb rpm
+deb rpm: export SOURCE_DATE_EPOCH := $(shell contrib/packages/version.sh time)
+packages: $(if $(shell command -v dpkg-deb),deb) rpm ## build an .rpm in dist/, and on Debian a .deb; ARCH=arm64 cross-builds
+deb: build ## build only the .deb
+	rm -rf $(DIST)/deb $(DIST)/*.deb
+	umask 022 && $(MAKE) -s -o build install LAYOUT=debian DESTDIR=$(DIST)/deb
+	install -D -m 755 -t $(DIST)/deb/DEBIAN contrib/packages/deb/p*
+	contrib/packages/deb/control.sh $(DIST)/deb '$(PACKAGED)' $(if $(CROSS),$(CROSS) $(PKG_CONFIG_SYSROOT_DIR)) >$(DIST)/deb/DEBIAN/control
+	cd $(DIST)/deb && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles && find usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums
+	dpkg-deb -Zzstd -z3 --root-owner-group --build $(DIST)/deb $(DIST)
+	rm -rf $(DIST)/deb
+rpm: build ## build only the .rpm
+	rm -rf $(DIST)/rpm $(DIST)/*.rpm
+	rpmbuild --quiet -bb --build-in-place $(if $(CROSS),--target aarch64) --define 'released $(PACKAGED)' --define 'programs $(BIN)' \
+		--define '_topdir $(CURDIR)/$(DIST)/rpm' --define '_rpmdir $(CURDIR)/$(DIST)' \
+		--define '_build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' contrib/packages/rpm/fangnetz.spec
+	rm -rf $(DIST)/rpm
 
 clean: ## remove the builds and the progress of test-long
 	rm -rf bin dist .test-long

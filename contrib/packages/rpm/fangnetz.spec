@@ -1,4 +1,4 @@
-# `make packages` defines "released", and runs this in the source's folder when all is built.
+# `make rpm` defines "released" and "programs", and runs this in the source's folder when all is built.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
@@ -19,7 +19,7 @@ Requires: openssh-clients, qemu-kvm, systemd
 Requires: chkconfig
 Requires(post): (policycoreutils if selinux-policy)
 OrderWithRequires(post): selinux-policy-targeted
-Recommends: initscripts-service, logrotate, openssh-server, psmisc, resource-agents
+Recommends: dnf-plugins-core, initscripts-service, logrotate, openssh-server, psmisc, resource-agents
 Suggests: bash-completion, corosync-qdevice, device-mapper-multipath, dlm, gfs2-utils, iscsi-initiator-utils, lvm2-lockd
 Conflicts: cman, rgmanager
 
@@ -29,9 +29,7 @@ clusvcadm, ccs_tool, cman_tool, fence_tool) on corosync 3, libvirt and the
 fence-agents collection, with live migration through SSH.
 
 %install
-make -s -o build install DESTDIR=%{buildroot} DEFAULTS=/etc/sysconfig PAM=password-auth \
-	INITD=/etc/rc.d/init.d ZSH=/usr/share/zsh/site-functions LOGS='[fqr]*.log'
-install -D -m 644 -t %{buildroot}/usr/share/selinux/packages contrib/packages/rpm/fangnetz.cil
+make -s -o build install DESTDIR=%{buildroot} LAYOUT=redhat BIN=%{programs}
 
 %pre
 # Releases 0.2 to 0.4 share no protocol version with this one. A restart would take the node out of its cluster.
@@ -47,18 +45,8 @@ fi
 # started here; one that runs is restarted by an upgrade, its machines running.
 systemd-sysusers cmand.conf
 systemd-tmpfiles --create cmand.conf
-if [ -e /etc/selinux/config ] && command -v semodule >/dev/null; then
-	semodule -X 200 -i /usr/share/selinux/packages/fangnetz.cil && restorecon -R /usr/sbin/cmand /var/lib/cmand ||
-		echo "fangnetz: cannot set the SELinux labels; cmand will run as unconfined_service_t" >&2
-fi
+/usr/lib/fangnetz/prepare-host
 if [ -d /run/systemd/system ]; then
-	systemctl daemon-reload
-	# libvirt's packages enable these sockets without starting them. A Wants= in cmand.service
-	# would stop the conflicting libvirtd on hosts that still use it.
-	systemctl --quiet is-active libvirtd.socket libvirtd.service ||
-		for driver in qemu network nodedev nwfilter secret storage; do
-			! systemctl --quiet is-enabled virt${driver}d.socket || systemctl start virt${driver}d.socket
-		done
 	[ "$1" -lt 2 ] || systemctl try-restart luci-login.service luci.service cmannotifyd.service
 	[ "$1" -lt 2 ] || systemctl try-restart cmand.service || echo "fangnetz: cmand failed to restart after the upgrade; see systemctl status cmand" >&2
 fi
@@ -69,6 +57,7 @@ exit 0
 if [ "$1" = 0 ]; then
 	systemctl --no-reload disable luci.service cmannotifyd.service gfs2.service clvmd.service cmand.service
 	[ ! -d /run/systemd/system ] || systemctl stop luci.service cmannotifyd.service cmand.service
+	rm -f /etc/libvirt/hooks/qemu.d/fangnetz # written by cmand, which it runs
 fi
 exit 0
 

@@ -3,12 +3,14 @@
 #
 # Installs the Debian packages named in deps/LIST.txt without starting or enabling a daemon.
 # In a list, A|B means A if the release has it, otherwise B. The list "demo" also builds the
-# lab's guest, and "test" the kernel of its QEMU hosts. Stale files in the cache are removed. If
-# nothing is missing or stale, the script needs neither root nor the network.
+# lab's guest, and "test" the kernel of its QEMU hosts. "arm64" and "platforms" build the parts of
+# other platforms. Stale files in the cache are removed. If nothing is missing or stale, the script
+# needs neither root nor the network. On RHEL, deps/rhel.txt replaces "build" and "packages".
 set -euo pipefail
 
 lab=$(dirname "$(readlink -f "$0")")
 cache=/var/cache/fangnetz
+platforms=/var/cache/fangnetz-platforms
 log=$cache/apt.log
 tmp=
 . "$lab/deps/cache.sh"
@@ -111,6 +113,19 @@ build() {
 	cache_install "$tmp/$1" "$1" "${@:4}"
 }
 
+# build_platform NAME SCRIPT SOURCE... builds $platforms/NAME, unless it is current. The result must
+# match the installed libvirt, whose pkg-config file therefore counts as a source.
+build_platform() {
+	local sources=("${@:2}" "$lab/deps/apt.sh" /usr/lib/*/pkgconfig/libvirt.pc)
+	! cache=$platforms cache_is_current "$1" "${sources[@]}" || return 0
+	prepare "$platforms/$1 is missing or out of date"
+	apt_update
+	echo "Building $platforms/$1"
+	"$2" "$tmp/$1" >>"$log" 2>&1 || die "${2##*/} failed. The last lines of $log:" "$(tail -n 15 "$log")"
+	mkdir -p "$platforms"
+	cache=$platforms cache_install "$tmp/$1" "$1" "${sources[@]}"
+}
+
 [ $# -gt 0 ] || die "usage: $0 LIST..."
 umask 022
 entries=$(for list; do sed 's/#.*//' "$lab/deps/$list.txt" || exit; done)
@@ -120,6 +135,12 @@ needs_guest=false
 # Check before downloading anything: Debian's Go is too old, and sudo resets the PATH.
 (cd "$lab" && go list -m >/dev/null) ||
 	die 'Go 1.26 must be on the PATH (https://go.dev/dl). With sudo, run: sudo env PATH="$PATH" make TARGET'
+if ! command -v apt-get >/dev/null && command -v dnf >/dev/null && [[ $* =~ ^build( packages)?$ ]]; then
+	entries=$(sed 's/#.*//' "$lab/deps/rhel.txt")
+	rpm --quiet -q $entries || dnf -y install $entries ||
+		die 'dnf failed. Run make as root, and enable the CRB and High Availability repositories (docs/platforms.md).'
+	exit
+fi
 system="$(. /etc/os-release && echo "$ID") $(uname -m)"
 if ! command -v apt-get >/dev/null || { $needs_guest && [ "$system" != 'debian x86_64' ]; }; then
 	die "the demo and the full test suite need Debian 12 or 13 on x86-64; this system is $system." \
@@ -142,4 +163,11 @@ if $needs_guest; then
 fi
 if [[ " $* " == *' test '* ]]; then
 	build host amd64 host-kernel.deb "$lab/deps/host-kernel.sh"
+fi
+if [[ " $* " == *' arm64 '* ]]; then
+	build_platform arm64 "$lab/deps/sysroot.sh" "$lab/deps/build.txt"
+fi
+if [[ " $* " == *' platforms '* ]]; then
+	build_platform modular "$lab/deps/modular.sh"
+	build_platform el9 "$lab/deps/el9.sh"
 fi

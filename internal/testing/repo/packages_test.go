@@ -120,7 +120,7 @@ END`, `^403\n303\n$`, ``, ``},
 		{"cman enables cmand", `systemctl enable cman; systemctl is-enabled cmand; systemctl disable rgmanager; systemctl is-enabled cmand; [ $? = 1 ]`,
 			`\nenabled\n(.|\n)*\ndisabled\n$`, ``, ``},
 		{"the logs are rotated", `echo old >/var/log/cluster/corosync.log; logrotate -f /etc/logrotate.d/cmand; cat /var/log/cluster/corosync.log.1`, `^old\n$`, ``, ``},
-		{"an upgrade restarts cmand and stops nothing", `echo '#mine' >>/etc/default/cman; ` + install + `tail -1 /etc/default/cman`,
+		{"an upgrade restarts cmand and stops nothing", addHooks + `echo '#mine' >>/etc/default/cman; ` + install + `tail -1 /etc/default/cman`,
 			`#mine\n$`, `(?m)^try-restart cmand.service$`, `(?m)^stop|mask`},
 		{"a member that runs 0.2 must go through 0.5", `mkdir /old /member; echo 'echo cmand version 0.2.0' >/old/cmand; echo 'seq 2' >/member/cman_tool
 			chmod +x /old/* /member/*; ! PATH=/member:/old:$PATH ` + install, `every later release up to 0.5`, ``, `restart|stop`},
@@ -130,15 +130,22 @@ END`, `^403\n303\n$`, ``, ``},
 		{"or its cmand is stopped", `PATH=/old:$PATH ` + install, `Setting up fangnetz`, ``, ``},
 		{"<quorumd> does not prevent an upgrade", `sed -i 's,<clusternodes>,<quorumd label="q"/>&,' /etc/cluster/cluster.conf; PATH=/old:$PATH ` + install,
 			`Setting up fangnetz`, ``, ``},
+		{"the upgrades have kept libvirt's hooks", listHooks, `^fangnetz other\n$`, ``, ``},
 		{"a removal stops cmand and keeps what it knew", `echo state >/var/lib/cmand/epoch; dpkg --no-triggers --remove fangnetz
 			cat /var/lib/cmand/epoch /etc/default/cman; head -1 /usr/sbin/fence_ack_manual; ls /usr/sbin/fence_ack_manual.fence-agents 2>&1 || true`,
 			`state(.|\n)*#mine\n#!/bin/bash\n.*No such file`, `stop luci.service cmannotifyd.service cmand.service\n(.|\n)*unmask corosync.service`, ``},
+		{"the removal has deleted only cmand's hook", listHooks, `^other\n$`, ``, ``},
 		{"installed again, it is as before", install, `masked corosync.service`, ``, ``},
 		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o -path '/var/cache/fangnetz*' -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
 			`\n/etc/cluster\n/etc/cluster/cluster.conf\n$`, ``, ``},
 		{"a ring that somebody has configured is left alone", `echo '# ours' >>/etc/corosync/corosync.conf; ` + install, `has local changes`, ``, `stop|mask`},
 	})
 }
+
+const (
+	addHooks  = "mkdir -p /etc/libvirt/hooks/qemu.d; touch /etc/libvirt/hooks/qemu.d/{fangnetz,other}\n"
+	listHooks = "cd /etc/libvirt/hooks/qemu.d; echo *"
+)
 
 type packageStep struct {
 	name, script  string

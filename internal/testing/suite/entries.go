@@ -60,6 +60,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("vm storage bookworm", "bookworm", documents+"storage.md"),
 		stockEntry("vm tutorial trixie", "trixie", tutorial),
 		debian13Entry(),
+		arm64Entry(),
 	), nil
 }
 
@@ -69,7 +70,7 @@ var soakTests = []goFunc{{labDir, "TestSoak"}, {labDir, "TestStalls"}}
 func testEntry(f goFunc) entry {
 	return entry{
 		name:  f.dir + " " + f.name,
-		setup: []string{"make -s deps-long", "make -s packages"},
+		setup: append([]string{"make -s deps-long", "make -s packages"}, platformSetup(f.name)...),
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
 		inputs: inputs{tests: []goFunc{f}, programs: f.dir == labDir},
@@ -138,6 +139,29 @@ func stockEntry(name, release, arguments string) entry {
 		inputs:  inputs{commands: []string{labDir + "/vmtest"}, programs: true, files: followed},
 		// Without KVM, two emulated hosts keep two cores busy.
 		alone: !strings.Contains(arguments, "-containers"),
+	}
+}
+
+// platformSetup returns what a test needs if its name has that of another platform.
+func platformSetup(test string) []string {
+	const deps = labDir + "/deps.sh build platforms"
+	switch {
+	case strings.Contains(test, "ARM64"):
+		return []string{deps, "make -s -j1 deps-packages packages ARCH=arm64"}
+	case strings.Contains(test, "RHEL"), strings.Contains(test, "SELinux"):
+		return []string{deps}
+	}
+	return nil
+}
+
+// arm64Entry runs the unit tests under qemu-user.
+func arm64Entry() entry {
+	return entry{
+		name:    "arm64",
+		setup:   append([]string{"make -s deps"}, platformSetup("ARM64")...),
+		command: labDir + "/arm64.sh make -s test-unit ARCH=arm64 JOBS=1",
+		inputs:  inputs{all: true},
+		alone:   true, // Emulation is slow, and the tests have timeouts.
 	}
 }
 

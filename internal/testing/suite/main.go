@@ -57,7 +57,7 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 func run(args []string, out io.Writer) int {
 	flags := flag.NewFlagSet("suite", flag.ExitOnError)
 	unit := flags.Bool("unit", false, "run only the tests that need neither root nor daemons")
-	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` long entries or lab tests, and half as many other real-stack tests, at a time")
+	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` long entries, lab tests or packages of -unit, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
 	long := flags.Bool("long", false, "run the long tier's release run, or the entries whose names match -run")
@@ -80,7 +80,7 @@ func run(args []string, out io.Writer) int {
 	switch {
 	case !ok:
 	case *unit:
-		r.test(goTest(packages, "-short", "-run="+*pattern), packages...)
+		r.test(goTest(packages, "-short", "-run="+*pattern, fmt.Sprint("-p=", max(*jobs, 1))), packages...)
 	case *race:
 		concurrent := slices.DeleteFunc(packages, func(pkg string) bool { return !needsRace(pkg) })
 		runSelected(r, concurrent, *pattern, max(*jobs/2, 1), "-race")
