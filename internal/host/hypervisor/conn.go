@@ -106,6 +106,8 @@ func (c *conn) drop() {
 type link struct {
 	*libvirt.Connect
 	events []int // IDs of the registered callbacks
+
+	forwarded bool // see link.secondary
 }
 
 // close closes the connection. It deregisters the callbacks first, because each holds a reference
@@ -309,7 +311,7 @@ func (c *conn) take() (*link, error) {
 
 // put returns l to the pool, or closes it if it is broken or not needed.
 func (c *conn) put(l *link) {
-	keep := l.lives()
+	keep := l.lives() && !l.forwarded
 	c.mu.Lock()
 	keep = keep && !c.closed && len(c.idle) < maxIdle
 	if keep {
