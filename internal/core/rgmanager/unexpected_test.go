@@ -26,13 +26,15 @@ func TestStartingDomainIsNoDuplicate(t *testing.T) {
 		m := large(t, 2, 1)
 		s := m.order[0]
 		owner, other := s.Owner, m.answering().Without(s.Owner)[0]
+		m.node(owner).Incarnation, m.protocol = 1, featureOtherTools
 		m.Step(UnexpectedState{Node: other, Service: s.name, Running: true})
 		op := s.Job.Op
+		op.Incarnation = 1
 		for _, id := range []cluster.NodeID{owner, other} {
 			m.Step(Found{Node: id, Services: []FindResult{{Op: op, Running: true, Starting: starting && id == other}}})
 		}
 		if s.DuplicateOn.Has(other) == starting || !s.MayRun.Has(other) {
-			t.Errorf("starting = %v: duplicate on %v, may run on %v, job %+v", starting, s.DuplicateOn, s.MayRun, s.Job)
+			t.Errorf("starting = %v: duplicate on %v, may run on %v", starting, s.DuplicateOn, s.MayRun)
 		}
 	}
 }
