@@ -30,6 +30,8 @@ type World struct {
 
 	// Written counts the disk writes of each VM, by service. Content is the latest write in each image.
 	Written, Content map[string]int
+	// lastImage is the image of each VM's latest write.
+	lastImage map[string]string
 
 	tpmWrites int
 
@@ -76,7 +78,7 @@ func NewWorld() *World {
 	return &World{
 		Begins: func(*Host, string, *Run) {}, Ends: func(*Host, string) {},
 		Reaches: func(*Host, *Host) bool { return true }, Now: func() int64 { return 0 },
-		Written: map[string]int{}, Content: map[string]int{},
+		Written: map[string]int{}, Content: map[string]int{}, lastImage: map[string]string{},
 		Starts: map[string]int{}, hosts: map[cluster.NodeID]*Host{}, injected: map[operation]Outcome{},
 	}
 }

@@ -109,5 +109,9 @@ func (h Hypervisor) EndDiskMove(_ context.Context, name string, mv cluster.DiskM
 // WriteDisk simulates a guest's write to its disk.
 func (h *Host) WriteDisk(service string) {
 	h.w.Written[service]++
+	h.w.lastImage[service] = h.ImageOf(service)
 	h.w.Content[h.ImageOf(service)] = h.w.Written[service]
 }
+
+// UseLastImage gives a VM that virsh starts on this host, or migrates to it, the image of its latest write.
+func (h *Host) UseLastImage(service string) { h.images[service] = h.w.lastImage[service] }

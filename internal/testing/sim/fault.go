@@ -293,6 +293,7 @@ func (s *Sim) tamper(h *host, verb, name string) {
 	}
 	if verb == "moved" || h.Defined[name] {
 		s.disturbService(tampering, name)
+		h.UseLastImage(name)
 		h.Begin(name, simhost.Run{Manual: true})
 		if p := h.proc; p != nil && h.rng.IntN(4) > 0 {
 			p.changed(h.VMState(name))

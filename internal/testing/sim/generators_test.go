@@ -22,7 +22,7 @@ var generators = []scheduleGenerator{
 	{name: "random", schedule: New, share: 9},
 	{name: "tools", schedule: NewOtherTools, share: 5, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`disk move of .*: ended$`),
-		regexp.MustCompile(`moves later, because a backup is running`),
+		regexp.MustCompile(`busy .*: it is held by`),
 	}},
 	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},

@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // NewOtherTools adds holds, libvirt jobs, disk moves and guarded manual starts to the faults of another generator.
@@ -37,13 +38,16 @@ func NewOtherTools(seed uint64) *Schedule {
 			p.add(at, fmt.Sprintf("virsh-start %s %s %s", vm, g.node(), g.node()))
 		case 1, 2:
 			p.add(at, fmt.Sprintf("%s %s %d", pick(r, "hold", "job"), vm, between(r, 100, 40_000)))
+			if r.IntN(2) == 0 { // a request that is on its way when the VM becomes busy
+				p.add(at-1, "migrate "+vm+" on "+g.node()+" at "+g.node())
+			}
 		default:
 			phase := pick(r, cluster.DiskCopying, cluster.DiskSwitching, cluster.DiskSwitching, cluster.DiskStoring)
 			fault := pick(r, "nothing", "down", "cut", "killed", "abort", "stop", "crash", "peer-killed")
 			p.add(at, fmt.Sprintf("move-disk %s %s %s %d", vm, phase, fault, between(r, 0, 200)))
 		}
 		if r.IntN(2) == 0 {
-			p.add(at+between(r, -1000, 3000), pick(r, "drain at ", "drain at ", "shutdown ", "leave ", "relocate "+vm+" at ")+g.node())
+			p.add(at+pick(r, between(r, -3, 0), between(r, -1000, 3000)), pick(r, "drain at ", "drain at ", "shutdown ", "leave ", "relocate "+vm+" at ")+g.node())
 		}
 		p.add(at+between(r, 20_000, 40_000), "undrain at "+g.node())
 	}
@@ -125,6 +129,7 @@ func (h *host) moveDisk(id string, o order) []local.Effect {
 // diskStepBegun springs the ambush of a step, and returns how long the step takes.
 func (p *process) diskStepBegun(a local.DiskStep) int64 {
 	h, s := p.h, p.h.s
+	s.checkDurable(p, a)
 	if o, waits := h.ambushes[a.Service]; waits && o.args[1] == string(a.Move.Phase) {
 		delete(h.ambushes, a.Service)
 		s.after(int64(o.number), func() { p.ambush(a.Service, o.args[2]) })
@@ -178,6 +183,20 @@ func (s *Sim) checkHold(p *process, a rgmanager.Migrate) {
 	held := slices.ContainsFunc(p.h.holds, func(h local.Hold) bool { return h.Service == a.Service && s.time().Before(h.Until) })
 	if urgent := p.core.Leaving() || len(p.h.outages) > 0; held && !(a.Force && urgent) {
 		s.fail("I22", "%s has left node %d during its hold", a.Service, p.h.ID)
+	}
+}
+
+// checkDurable checks that the record on which a guest may resume is on the disk of every node in the owner's view.
+// Otherwise a power cut of all nodes at this moment could lose the guest's next write.
+func (s *Sim) checkDurable(p *process, a local.DiskStep) {
+	if a.Durable.IsZero() {
+		return
+	}
+	for _, h := range s.hosts {
+		c, _ := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, a.Service, vmrecord.Current) // zero if there is none
+		if older := !c.Version.IsZero() && c.Version.Compare(a.Durable) < 0 && c.Version.Hash != a.Durable.Hash; older && p.core.Manager().Online().Has(h.ID) {
+			s.fail("I19", "%s may resume on node %d before node %d has stored its record", a.Service, p.h.ID, h.ID)
+		}
 	}
 }
 
