@@ -84,7 +84,7 @@ test-search: ## run soak tests, fresh seeds, fuzzing and the other mutants in ro
 	@$(SUITE) -long -search $(if $(BUDGET),-budget $(BUDGET)) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
 test-unit: ## run the tests that need neither root nor daemons
-	@$(SUITE) -unit $(if $(JOBS),-jobs $(JOBS))
+	@$(SUITE) -unit $(if $(JOBS),-jobs $(JOBS)) $(PKG)
 
 check: ## run gofmt, vet and staticcheck, and check go.mod
 	@! gofmt -l cmd internal | grep . >&2

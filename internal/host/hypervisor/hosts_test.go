@@ -72,6 +72,9 @@ func check(err error) int {
 
 // missing names what the tests with real machines lack.
 func missing() string {
+	if runtime.GOARCH != "amd64" {
+		return "x86-64"
+	}
 	if os.Getuid() != 0 {
 		return "root"
 	}

@@ -23,7 +23,7 @@ func fakeQEMU(t *testing.T, guest string, flags uintptr) *exec.Cmd {
 func fakeNamed(t *testing.T, guest string, flags uintptr, comm string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command(self())
-	cmd.Args = []string{"/usr/bin/qemu-system-x86_64", "-name", "guest=" + guest + ",debug-threads=on"}
+	cmd.Args = []string{"/usr/bin/qemu-system-x86_64", "-name", "guest=" + guest + ",debug-threads=on", "-chardev", "socket,id=charmonitor"}
 	cmd.Env = append(os.Environ(), partVariable+"=qemu", commVariable+"="+comm)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: flags}
 	if err := cmd.Start(); err != nil {
@@ -132,7 +132,7 @@ func TestCommandLineThatCannotBeRead(t *testing.T) {
 // zombie to look at, but a thread of it is left.
 func TestMachineWhoseFirstThreadHasEnded(t *testing.T) {
 	cmd := exec.Command(self())
-	cmd.Args = []string{"/usr/bin/qemu-system-x86_64", "-name", "guest=headless"}
+	cmd.Args = []string{"/usr/bin/qemu-system-x86_64", "-name", "guest=headless", "-chardev", "socket,id=charmonitor"}
 	cmd.Env = append(os.Environ(), partVariable+"=headless")
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

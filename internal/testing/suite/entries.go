@@ -154,14 +154,25 @@ func platformSetup(test string) []string {
 	return nil
 }
 
-// arm64Entry runs the unit tests under qemu-user.
+// notEmulated lists the unit tests whose system calls qemu-user does not implement.
+var notEmulated = []string{
+	// It truncates the socket options SO_PEERGROUPS and TCP_INFO.
+	"TestGroupsOfTheCallersProcessCount", "TestConfiguredAlgorithms",
+	// It refuses to create PID namespaces.
+	"TestOtherNameSpacesAreLeftAlone", "TestUnkillableMachineEndsItsHost", "TestMachinesAreKilledWithoutFood",
+	"TestStuckCmandCostsItsMachines", "TestStuckCmandWithUnkillableMachineCostsItsHost",
+	"TestKilledCmandAndKilledWatchdogCostNothing", "TestSleepOfTheWatchdogIsNoHunger",
+}
+
+// arm64Entry runs the product's unit tests under qemu-user.
 func arm64Entry() entry {
 	return entry{
-		name:    "arm64",
-		setup:   append([]string{"make -s deps"}, platformSetup("ARM64")...),
-		command: labDir + "/arm64.sh make -s test-unit ARCH=arm64 JOBS=1",
-		inputs:  inputs{all: true},
-		alone:   true, // Emulation is slow, and the tests have timeouts.
+		name:  "arm64",
+		setup: append([]string{"make -s deps"}, platformSetup("ARM64")...),
+		command: "GOFLAGS='-skip=" + strings.Join(notEmulated, "|") + "' " + labDir +
+			`/arm64.sh make -s test-unit ARCH=arm64 JOBS=1 PKG="$(go list ./... | grep -v /internal/testing/ | xargs)"`,
+		inputs: inputs{all: true},
+		alone:  true, // Emulation is slow, and the tests have timeouts.
 	}
 }
 
