@@ -59,11 +59,7 @@ func (d *Dialer) warn(file, text string) {
 
 // Dial connects and logs in with a private key. The error names the host, its address and the cause.
 func (d *Dialer) Dial(ctx context.Context, to Destination) (*Conn, error) {
-	o, err := d.options(ctx, to)
-	if err != nil {
-		return nil, fmt.Errorf("ssh to %s: %w", to.Host, err)
-	}
-	s, err := o.resolve(to)
+	s, err := d.settings(ctx, to)
 	if err != nil {
 		return nil, fmt.Errorf("ssh to %s: %w", to.Host, err)
 	}
@@ -72,6 +68,14 @@ func (d *Dialer) Dial(ctx context.Context, to Destination) (*Conn, error) {
 		return nil, fmt.Errorf("ssh to %s (%s@%s): %w", to.Host, s.user, net.JoinHostPort(s.host, s.port), err)
 	}
 	return c, nil
+}
+
+func (d *Dialer) settings(ctx context.Context, to Destination) (sshOptions, error) {
+	o, err := d.options(ctx, to)
+	if err != nil {
+		return sshOptions{}, err
+	}
+	return o.resolve(to)
 }
 
 // dial logs in within s.timeout. It retries if the host closes the connection before sending its SSH
@@ -125,7 +129,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect: %w", err)
 	}
-	keys, err := s.signers()
+	keys, skipped, err := s.signers()
 	if err != nil {
 		raw.Close()
 		return nil, err
@@ -157,7 +161,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 		if _, proxy := raw.(*proxyConn); !proxy && !bytes.Contains(far.begin, []byte("SSH-")) {
 			return nil, rejectedError{strings.TrimSpace(string(far.begin))}
 		}
-		return nil, s.failure(raw, err)
+		return nil, s.failure(raw, skipped, err)
 	}
 	c := &Conn{Client: ssh.NewClient(conn, channels, requests), transport: transport}
 	c.shut = sync.OnceValue(c.forwardingProhibited)
@@ -167,7 +171,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 }
 
 // failure returns a descriptive error for a login that failed on the connection raw.
-func (s sshOptions) failure(raw net.Conn, err error) error {
+func (s sshOptions) failure(raw net.Conn, skipped []string, err error) error {
 	if p, ok := raw.(*proxyConn); ok && p.stderr.String() != "" {
 		return fmt.Errorf("%w (%s: %s)", err, p.what, &p.stderr)
 	}
@@ -179,16 +183,16 @@ func (s sshOptions) failure(raw net.Conn, err error) error {
 			strings.Join(n.RequestedAlgorithms, ", "), strings.Join(n.SupportedAlgorithms, ", "))
 	}
 	if strings.Contains(err.Error(), "unable to authenticate") {
-		return fmt.Errorf("authentication failed for %s with %s: %w", s.user, strings.Join(s.identities, ", "), err)
+		tried := slices.DeleteFunc(slices.Clone(s.identities), func(file string) bool { return !exists(file) })
+		return keyless{fmt.Errorf("authentication failed for %s with %s", s.user, strings.Join(append([]string{strings.Join(tried, ", ")}, skipped...), "; "))}
 	}
 	return err
 }
 
 // signers loads the private keys and their certificates. Keys that need a passphrase are skipped, because
-// there is no user to prompt.
-func (s sshOptions) signers() ([]ssh.Signer, error) {
-	var keys, certified []ssh.Signer
-	var faults []string
+// there is no user to prompt. `faults` describes the skipped files.
+func (s sshOptions) signers() (keys []ssh.Signer, faults []string, err error) {
+	var certified []ssh.Signer
 	certificates := slices.Clone(s.certificates)
 	for _, f := range s.identities {
 		b, err := os.ReadFile(f)
@@ -203,6 +207,7 @@ func (s sshOptions) signers() ([]ssh.Signer, error) {
 			if own := f + "-cert.pub"; exists(own) { // Like ssh, load the certificate that is next to the key.
 				certificates = append(certificates, own)
 			}
+		case errors.Is(err, os.ErrNotExist) && standardKey.MatchString(f):
 		case errors.Is(err, os.ErrNotExist):
 			faults = append(faults, f+": no such file")
 		case errors.As(err, &locked):
@@ -212,16 +217,17 @@ func (s sshOptions) signers() ([]ssh.Signer, error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("no usable private key (%s); create one without a passphrase with ssh-keygen", strings.Join(faults, "; "))
+		return nil, nil, keyless{fmt.Errorf("no usable private key (%s)", cmp.Or(strings.Join(faults, "; "), "none exists"))}
 	}
 	for _, f := range certificates {
 		signer, err := certify(f, keys)
 		if err != nil {
-			return nil, fmt.Errorf("certificate %s: %w", f, err)
+			faults = append(faults, fmt.Sprintf("certificate %s: %v", f, err))
+			continue
 		}
 		certified = append(certified, signer)
 	}
-	return append(certified, keys...), nil
+	return append(certified, keys...), faults, nil
 }
 
 // certify returns a signer that combines the certificate in file with the matching key from keys.

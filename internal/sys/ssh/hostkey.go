@@ -188,6 +188,8 @@ func judge(keys []knownKey, key ssh.PublicKey) (v verdict, by knownKey) {
 // refusal is the error for a host that is not trusted.
 type refusal struct{ error }
 
+func (r refusal) Unwrap() error { return r.error }
+
 func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
 
 // check verifies the host's key according to StrictHostKeyChecking (ssh_config(5)):
@@ -223,7 +225,7 @@ func (h knownHost) check(_ string, _ net.Addr, key ssh.PublicKey) error {
 	case v == changed && (strict || h.strict == "accept-new"):
 		return refuse("host key of %s has changed: %s does not match %s; verify the new key, then remove the old one with ssh-keygen -R", h.name, print, by.where())
 	case v == unknown && strict:
-		return refuse("host key of %s is not known: %s is not in %s; log in once with ssh to verify and add it", h.name, print, strings.Join(slices.Concat(h.userHosts, h.hosts), ", "))
+		return refusal{keyless{fmt.Errorf("host key of %s is not known: %s; log in once with ssh to verify and add it", h.name, print)}}
 	case v == unknown:
 		h.remember(key)
 	}
@@ -270,6 +272,7 @@ func (h knownHost) remember(key ssh.PublicKey) {
 		line = "\n" + line // do not append to an unterminated last line
 	}
 	io.WriteString(f, line)
+	f.Sync()
 }
 
 // lastByte reads the last byte of f into b and reports whether it succeeded.

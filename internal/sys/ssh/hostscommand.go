@@ -32,6 +32,9 @@ func (d *Dialer) hostKeyPolicy(ctx context.Context, s sshOptions) ([]string, ssh
 			// because the login's ctx is already done.
 			return nil
 		}
+		if err := s.checkRevoked(ctx, key); err != nil {
+			return err
+		}
 		all, err := files.withCommand(ctx, key)
 		if err == nil {
 			err = all.check(host, addr, key)

@@ -34,6 +34,11 @@ func (o options) get(key, otherwise string) string {
 	return otherwise
 }
 
+func (o options) enabled(key string) bool {
+	value := strings.ToLower(o.get(key, "no"))
+	return value == "yes" || value == "true"
+}
+
 // options runs ssh -G to get the configuration for a host. If OpenSSH is not installed, it falls back to
 // Dialer.read, which supports only part of the syntax.
 func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
@@ -92,7 +97,7 @@ func (d *Dialer) program() string {
 var understood = []string{"HostName", "User", "Port", "HostKeyAlias", "StrictHostKeyChecking", "UserKnownHostsFile",
 	"GlobalKnownHostsFile", "HashKnownHosts", "HostKeyAlgorithms", "IdentityFile", "CertificateFile", "ConnectTimeout",
 	"AddressFamily", "BindAddress", "ProxyCommand", "ProxyJump", "RevokedHostKeys", "KnownHostsCommand", "BindInterface",
-	"Ciphers", "KexAlgorithms", "MACs"}
+	"Ciphers", "KexAlgorithms", "MACs", "ProxyUseFdpass"}
 
 // read parses the configuration files with the ssh_config library instead of running ssh. A problem in the
 // user's file is an error. A problem in the system file is only a warning, because some distributions put
@@ -187,14 +192,14 @@ func seconds(text string) (string, error) {
 	}
 	units := map[byte]int{'s': 1, 'm': 60, 'h': 3600, 'd': 24 * 3600, 'w': 7 * 24 * 3600}
 	sum, number, digits := 0, 0, false
-	for _, c := range []byte(strings.ToLower(text) + "s") {
+	for i, c := range []byte(strings.ToLower(text) + "s") {
 		unit := units[c]
 		switch {
 		case c >= '0' && c <= '9' && number < 1<<30:
 			number, digits = number*10+int(c-'0'), true
 		case unit > 0 && digits && number*unit < 1<<31:
 			sum, number, digits = sum+number*unit, 0, false
-		case unit == 1 && sum > 0 && number == 0: // Skip the "s" that was appended above if the text already ended in a unit.
+		case i == len(text) && i > 0 && !digits: // Skip the "s" that was appended above if the text already ended in a unit.
 		default:
 			return "", fmt.Errorf("%q is not a valid duration", text)
 		}

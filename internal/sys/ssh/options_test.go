@@ -95,6 +95,7 @@ Match all
 		"UserKnownHostsFile":        {Destination{Host: "web"}, func(s sshOptions) any { return s.userHosts }, []string{home + "/.ssh/known_10.0.0.7", "/dev/null"}},
 		"GlobalKnownHostsFile":      {Destination{Host: "web"}, func(s sshOptions) any { return s.hosts }, []string(nil)},
 		"StrictHostKeyChecking":     {Destination{Host: "web"}, func(s sshOptions) any { return s.strict }, "accept-new"},
+		"RevokedHostKeys":           {Destination{Host: "revoking"}, func(s sshOptions) any { return s.revoked }, []string{"/keys/revoked"}},
 		"ConnectTimeout":            {Destination{Host: "web"}, func(s sshOptions) any { return s.timeout }, 3 * time.Second},
 		"name with a port":          {Destination{Host: "web"}, func(s sshOptions) any { return s.name }, "[10.0.0.7]:2222"},
 		"HostName with a token":     {Destination{Host: "a.lan"}, func(s sshOptions) any { return s.host }, "a.lan.example.com"},
@@ -114,7 +115,7 @@ Match all
 		"ProxyCommand":              {Destination{Host: "proxied"}, func(s sshOptions) any { return s.proxy }, "nc proxied 222"},
 		"ProxyJump":                 {Destination{Host: "jump"}, func(s sshOptions) any { return s.jump }, "a,b"},
 	}
-	bad := map[string]string{"bad-strict": "maybe", "bad-port": "99999", "bad-time": "soon", "revoking": "RevokedHostKeys"}
+	bad := map[string]string{"bad-strict": "maybe", "bad-port": "99999", "bad-time": "soon"}
 	for reader, program := range map[string]string{"ssh": "", "ours": noSSH} {
 		t.Run(reader, func(t *testing.T) {
 			for name, tt := range tests {

@@ -19,7 +19,11 @@ func (d *Dialer) connect(ctx context.Context, s sshOptions) (net.Conn, error) {
 	switch {
 	case s.proxy != "":
 		shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh")
-		return startProxy("ProxyCommand", exec.Command(shell, "-c", "exec "+s.proxy))
+		c, err := startProxy("ProxyCommand", exec.Command(shell, "-c", "exec "+s.proxy))
+		if err == nil && s.fdpass {
+			return c.(*proxyConn).passed(ctx)
+		}
+		return c, err
 	case s.jump != "":
 		return startProxy("ProxyJump", exec.Command(d.program(), d.jumpArgs(s)...))
 	}
@@ -30,12 +34,51 @@ func (d *Dialer) connect(ctx context.Context, s sshOptions) (net.Conn, error) {
 			return nil, fmt.Errorf("BindAddress: %w", err)
 		}
 		dialer.LocalAddr = addr
+	} else if s.device != "" {
+		return s.connectFromDevice(ctx)
 	}
 	c, err := dialer.DialContext(ctx, s.network, net.JoinHostPort(s.host, s.port))
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	return c, err
+}
+
+// connectFromDevice connects from an address of BindInterface.
+func (s sshOptions) connectFromDevice(ctx context.Context) (net.Conn, error) {
+	device, err := net.InterfaceByName(s.device)
+	var addresses []net.Addr
+	if err == nil {
+		addresses, err = device.Addrs()
+	}
+	for _, a := range addresses {
+		if own, ok := a.(*net.IPNet); ok {
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: own.IP}}
+			c, failed := dialer.DialContext(ctx, s.network, net.JoinHostPort(s.host, s.port))
+			if failed == nil {
+				return c, nil
+			}
+			err = cmp.Or(err, failed)
+		}
+	}
+	return nil, fmt.Errorf("BindInterface %s: %w", s.device, cmp.Or(err, errors.New("it has no address")))
+}
+
+// passed returns the connection that the proxy sends as a file descriptor, and closes p.
+func (p *proxyConn) passed(ctx context.Context) (net.Conn, error) {
+	defer p.Close()
+	defer context.AfterFunc(ctx, func() { p.UnixConn.Close() })()
+	control := make([]byte, syscall.CmsgSpace(4))
+	_, n, _, _, _ := p.ReadMsgUnix(make([]byte, 1), control) // after an error, there is no message
+	messages, _ := syscall.ParseSocketControlMessage(control[:n])
+	for _, m := range messages {
+		if fds, _ := syscall.ParseUnixRights(&m); len(fds) > 0 {
+			f := os.NewFile(uintptr(fds[0]), p.what)
+			defer f.Close()
+			return net.FileConn(f)
+		}
+	}
+	return nil, fmt.Errorf("ProxyCommand has passed no connection: %s", p.stderr)
 }
 
 // jumpArgs returns the arguments for an ssh process that forwards the connection through the last host of

@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"crypto/sha1"
 	"errors"
 	"fmt"
 	"os"
@@ -25,7 +26,9 @@ type sshOptions struct {
 	port         string
 	network      string   // AddressFamily, as tcp, tcp4 or tcp6
 	bind         string   // BindAddress; empty means any
+	device       string   // BindInterface; empty means any
 	proxy        string   // ProxyCommand with its % tokens expanded; empty if none
+	fdpass       bool     // ProxyUseFdpass
 	jump         string   // ProxyJump; empty if none
 	name         string   // name in known_hosts: host, [host]:port or HostKeyAlias
 	alias        bool     // `name` comes from HostKeyAlias
@@ -36,6 +39,7 @@ type sshOptions struct {
 	algorithms   []string // HostKeyAlgorithms that x/crypto/ssh supports, in order
 	identities   []string
 	certificates []string      // CertificateFile
+	revoked      []string      // RevokedHostKeys
 	timeout      time.Duration // ConnectTimeout
 
 	crypto       ssh.Config // Ciphers, KexAlgorithms and MACs
@@ -43,17 +47,8 @@ type sshOptions struct {
 	tokens       map[byte]string
 }
 
-// refused lists the options that ssh supports and this package does not. Setting one is an error, because
-// ignoring it could reach the wrong host or trust a revoked key.
-var refused = []string{"BindInterface", "RevokedHostKeys"}
-
 // resolve validates the options and converts them to the settings for a host.
 func (o options) resolve(to Destination) (sshOptions, error) {
-	for _, key := range refused {
-		if v := o.get(strings.ToLower(key), "none"); v != "none" {
-			return sshOptions{}, fmt.Errorf("option %s (%s) is not supported", key, v)
-		}
-	}
 	me, err := user.Current()
 	if err != nil {
 		return sshOptions{}, err
@@ -63,7 +58,9 @@ func (o options) resolve(to Destination) (sshOptions, error) {
 		user: o.get("user", me.Username),
 		port: o.get("port", "22"),
 		bind: strings.TrimPrefix(o.get("bindaddress", ""), "*"),
-		hash: o.get("hashknownhosts", "no") == "yes",
+		hash: o.enabled("hashknownhosts"),
+
+		device: o.get("bindinterface", ""),
 	}
 	if n, err := strconv.ParseUint(s.port, 10, 16); err != nil || n == 0 {
 		return sshOptions{}, fmt.Errorf("port %q is not a port number", s.port)
@@ -72,7 +69,7 @@ func (o options) resolve(to Destination) (sshOptions, error) {
 	if alias := o.get("hostkeyalias", ""); alias != "" {
 		s.name, s.alias = strings.ToLower(alias), true
 	}
-	switch family := o.get("addressfamily", "any"); family {
+	switch family := strings.ToLower(o.get("addressfamily", "any")); family {
 	case "any":
 		s.network = "tcp"
 	case "inet":
@@ -92,7 +89,7 @@ func (o options) resolve(to Destination) (sshOptions, error) {
 		return sshOptions{}, fmt.Errorf("StrictHostKeyChecking %q is not yes, no, ask or accept-new", s.strict)
 	}
 	s.timeout = dialTime
-	if v := o.get("connecttimeout", "none"); v != "none" {
+	if v := o.get("connecttimeout", "none"); v != "none" && v != "0" {
 		n, err := strconv.Atoi(v)
 		if err != nil || n <= 0 {
 			return sshOptions{}, fmt.Errorf("ConnectTimeout %q is not a number of seconds", v)
@@ -101,7 +98,9 @@ func (o options) resolve(to Destination) (sshOptions, error) {
 	}
 	all := ssh.SupportedAlgorithms().HostKeys
 	s.algorithms = all
-	if v := o.get("hostkeyalgorithms", ""); v != "" {
+	if v := o.get("hostkeyalgorithms", ""); strings.ContainsAny(v, "+^*?") || strings.HasPrefix(v, "-") {
+		s.algorithms = o.allowed("hostkeyalgorithms", all)
+	} else if v != "" {
 		s.algorithms = slices.DeleteFunc(strings.Split(v, ","), func(a string) bool { return !slices.Contains(all, a) })
 		if len(s.algorithms) == 0 {
 			return sshOptions{}, fmt.Errorf("HostKeyAlgorithms %q contains no supported algorithm", v)
@@ -123,6 +122,7 @@ func (s *sshOptions) expand(o options, to Destination, me *user.User) error {
 	alias := o.get("hostkeyalias", s.host)
 	tokens := map[byte]string{'d': me.HomeDir, 'h': s.host, 'i': me.Uid, 'j': o.get("proxyjump", ""), 'k': alias,
 		'L': short, 'l': host, 'n': to.Host, 'p': s.port, 'r': s.user, 'u': me.Username}
+	tokens['C'] = fmt.Sprintf("%x", sha1.Sum([]byte(host+s.host+s.port+s.user+tokens['j'])))
 	s.hostsCommand, s.tokens = o.get("knownhostscommand", "none"), tokens
 	files := func(key string, names []string) (out []string, err error) {
 		for _, name := range names {
@@ -135,10 +135,7 @@ func (s *sshOptions) expand(o options, to Destination, me *user.User) error {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %v", key, err)
 			}
-			if rest, ok := strings.CutPrefix(name, "~/"); ok {
-				name = filepath.Join(me.HomeDir, rest)
-			}
-			out = append(out, name)
+			out = append(out, expandHome(name, me))
 		}
 		return out, nil
 	}
@@ -146,17 +143,33 @@ func (s *sshOptions) expand(o options, to Destination, me *user.User) error {
 	if len(identities) == 0 {
 		identities = []string{"~/.ssh/id_rsa", "~/.ssh/id_ecdsa", "~/.ssh/id_ed25519"}
 	}
-	var errs [5]error
+	var errs [6]error
 	s.userHosts, errs[0] = files("UserKnownHostsFile", paths(o.get("userknownhostsfile", "~/.ssh/known_hosts ~/.ssh/known_hosts2")))
 	s.hosts, errs[1] = files("GlobalKnownHostsFile", paths(o.get("globalknownhostsfile", "/etc/ssh/ssh_known_hosts /etc/ssh/ssh_known_hosts2")))
 	s.identities, errs[2] = files("IdentityFile", identities)
 	s.certificates, errs[3] = files("CertificateFile", o["certificatefile"])
+	s.revoked, errs[5] = files("RevokedHostKeys", o["revokedhostkeys"])
 	if v := o.get("proxycommand", "none"); v != "none" {
+		s.fdpass = o.enabled("proxyusefdpass")
 		s.proxy, errs[4] = expand(v, tokens)
 	} else if v := o.get("proxyjump", "none"); v != "none" {
 		s.jump = v
 	}
 	return errors.Join(errs[:]...)
+}
+
+// expandHome replaces a leading ~ or ~USER with that home directory.
+func expandHome(name string, me *user.User) string {
+	first, rest, _ := strings.Cut(name, "/")
+	if first == "~" {
+		return filepath.Join(me.HomeDir, rest)
+	}
+	if login, found := strings.CutPrefix(first, "~"); found {
+		if u, err := user.Lookup(login); err == nil {
+			return filepath.Join(u.HomeDir, rest)
+		}
+	}
+	return name
 }
 
 // paths splits a list of file names. ssh -G does not quote a name that contains spaces, so a word that

@@ -1,0 +1,98 @@
+package ssh
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+
+	"fangnetz/internal/sys/proc"
+)
+
+// keyless is a cause of a failed login that an exchange of keys removes.
+type keyless struct{ error }
+
+// LacksKeys reports whether a login has failed only because the two hosts have not exchanged keys. It is false for
+// a host key that has changed.
+func LacksKeys(err error) bool {
+	_, is := errors.AsType[keyless](err)
+	return is
+}
+
+// PublicKey returns the authorized_keys line of a key with which Dial logs in to a host. If there is no such key, it
+// creates one without a passphrase. It replaces no file.
+func (d *Dialer) PublicKey(ctx context.Context, to Destination) (string, error) {
+	s, err := d.settings(ctx, to)
+	if err != nil {
+		return "", err
+	}
+	keys, _, err := s.signers()
+	for _, kind := range []string{"ed25519", "ecdsa", "rsa"} { // FIPS mode forbids the first
+		i := slices.IndexFunc(s.identities, func(file string) bool { return suitsKind(file, kind) && !exists(file) })
+		var failed error
+		if err != nil && i >= 0 {
+			failed = generate(ctx, s.identities[i], kind)
+		}
+		if keys, _, err = s.signers(); err != nil {
+			err = cmp.Or(failed, err)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	host, _ := os.Hostname() // only a comment
+	// Certificates come first, so the last key is a plain one.
+	return fmt.Sprintf("%s fangnetz@%s", bytes.TrimSpace(ssh.MarshalAuthorizedKey(keys[len(keys)-1].PublicKey())), host), nil
+}
+
+var standardKey = regexp.MustCompile(`/id_((?:rsa|dsa|xmss|ecdsa|ed25519)(?:_sk)?)$`)
+
+// suitsKind reports whether a file's name allows for a type of key.
+func suitsKind(file, kind string) bool {
+	m := standardKey.FindStringSubmatch(file)
+	return m == nil || m[1] == kind
+}
+
+func generate(ctx context.Context, file, kind string) error {
+	const script = `umask 077; d=$(dirname "$0"); mkdir -p "$d" && exec 9<"$d" && flock -w 30 9 &&
+{ [ -e "$0" ] || ssh-keygen -q -t "$1" -N '' -f "$0"; } && sync "$0" "$0.pub" "$d"`
+	cmd, output := exec.Command("sh", "-c", script, file, kind), oneLine{proc.Head(512)}
+	cmd.Stderr = output
+	if err := proc.Run(ctx, cmd); err != nil {
+		return fmt.Errorf("cannot create the key %s: %v: %s", file, err, output)
+	}
+	return nil
+}
+
+// Trust adds the public keys of a host to known_hosts, unless that host already has an entry.
+func (d *Dialer) Trust(ctx context.Context, to Destination, keys string) error {
+	s, err := d.settings(ctx, to)
+	if err != nil {
+		return err
+	}
+	h, err := d.knownHost(s)
+	if err != nil || slices.ContainsFunc(h.keys, func(k knownKey) bool { return k.marker == "" }) {
+		return err
+	}
+	for line := range strings.Lines(keys) {
+		if key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)); err == nil {
+			h.remember(key)
+		}
+	}
+	return nil
+}
+
+// AuthorizeScript adds the results of PublicKey on its standard input to the user's authorized_keys. A key that is
+// already listed keeps its restrictions. The script is one line, for any login shell.
+const AuthorizeScript = `set -e; cd; umask 077; mkdir -p .ssh; f=.ssh/authorized_keys; exec 9>>$f; flock -w 30 9; ` +
+	`while read -r kind key comment; do grep -v "^[[:space:]]*#" $f | grep -qF -e "$key" || ` +
+	`{ [ -z "$(tail -c1 $f)" ] || echo; echo "$kind $key $comment"; } >&9; done; ` +
+	`PATH=$PATH:/usr/sbin; restorecon .ssh $f 2>/dev/null || true; sync $f .ssh`
