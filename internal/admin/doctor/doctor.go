@@ -112,8 +112,7 @@ type host struct {
 	links  func() (interfaces, error)
 }
 
-// Examine runs all checks concurrently. It takes at most checkTime, plus a grace period of checkTime/20 for
-// each check that hangs.
+// Examine runs all checks concurrently. It takes at most checkTime, plus a grace period of checkTime/20.
 func Examine(ctx context.Context, h Host) cluster.Examination {
 	return examine(ctx, h, checks(), checkTime)
 }
@@ -133,15 +132,17 @@ func examine(ctx context.Context, given Host, all []check, limit time.Duration) 
 		ends = append(ends, ended)
 		go func() { ended <- c.run(ctx, h, notes[i]) }()
 	}
+	// A check may hang in the kernel, so it is abandoned after a grace period for those that honor ctx.
+	abandoned := make(chan struct{})
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(limit/20, func() { close(abandoned) }) })()
 	for i := range all {
 		var err error
 		select {
 		case err = <-ends[i]:
-		case <-ctx.Done():
-			// The check may hang in the kernel, so it is abandoned after a grace period.
+		case <-abandoned:
 			select {
 			case err = <-ends[i]:
-			case <-time.After(limit / 20): // grace period for checks that honor ctx
+			default:
 				err = context.Cause(ctx)
 			}
 		}
