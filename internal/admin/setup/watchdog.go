@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	watchdogDevice = "/dev/watchdog"
+	// WatchdogDevice is the device that cmand uses by default.
+	WatchdogDevice = "/dev/watchdog"
 	softdogFile    = "/etc/modules-load.d/softdog.conf"
 )
 
@@ -26,8 +27,8 @@ func exists(path string) bool {
 // loadWatchdog loads softdog if the host has no watchdog device. If the device is softdog, it also has it loaded at
 // every boot. `root` is a path prefix that only tests set.
 func loadWatchdog(ctx context.Context, root string) (a Answer) {
-	if !exists(root + watchdogDevice) {
-		if err := modprobe(ctx, root); err != nil {
+	if !exists(root + WatchdogDevice) {
+		if err := LoadSoftdog(ctx, root); err != nil {
 			return Answer{Problems: []string{err.Error()}}
 		}
 		a.Loaded = true
@@ -42,17 +43,18 @@ func loadWatchdog(ctx context.Context, root string) (a Answer) {
 	return a
 }
 
-func modprobe(ctx context.Context, root string) error {
+// LoadSoftdog creates WatchdogDevice. `root` is a path prefix that only tests set.
+func LoadSoftdog(ctx context.Context, root string) error {
 	if exists(root + "/run/systemd/container") {
-		return fmt.Errorf("this container has no %s, and softdog would reset the machine that runs it", watchdogDevice)
+		return fmt.Errorf("this container has no %s, and softdog would reset the machine that runs it", WatchdogDevice)
 	}
 	cmd, output := exec.Command("modprobe", "softdog"), proc.Tail(512)
 	cmd.Stdout, cmd.Stderr = output, output
 	if err := proc.Run(ctx, cmd); err != nil {
 		return fmt.Errorf("cannot load softdog: %v: %s", err, strings.TrimSpace(output.String()))
 	}
-	if !exists(root + watchdogDevice) {
-		return fmt.Errorf("softdog has not created %s", watchdogDevice)
+	if !exists(root + WatchdogDevice) {
+		return fmt.Errorf("softdog has not created %s", WatchdogDevice)
 	}
 	return nil
 }
@@ -78,7 +80,7 @@ func armed(root string) bool {
 		descriptors, _ := filepath.Glob(filepath.Dir(file) + "/fd/*")
 		return slices.ContainsFunc(descriptors, func(link string) bool {
 			target, _ := os.Readlink(link)
-			return strings.HasPrefix(target, watchdogDevice)
+			return strings.HasPrefix(target, WatchdogDevice)
 		})
 	})
 }

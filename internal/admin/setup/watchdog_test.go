@@ -16,8 +16,8 @@ func TestLoadWatchdog(t *testing.T) {
 		loaded          bool
 	}{
 		"no device":      {nil, loads, "softdog\n", "", true},
-		"hardware":       {map[string]string{watchdogDevice: "", identity: "iTCO_wdt\n"}, "exit 1", "", "", false},
-		"loaded by hand": {map[string]string{watchdogDevice: "", identity: "Software Watchdog\n", softdogFile: "# own\n"}, "exit 1", "softdog\n# own\n", "", false},
+		"hardware":       {map[string]string{WatchdogDevice: "", identity: "iTCO_wdt\n"}, "exit 1", "", "", false},
+		"loaded by hand": {map[string]string{WatchdogDevice: "", identity: "Software Watchdog\n", softdogFile: "# own\n"}, "exit 1", "softdog\n# own\n", "", false},
 		"listed already": {map[string]string{softdogFile: "softdog\n"}, loads, "softdog\n", "", true},
 		"no module":      {nil, "echo not found; exit 1", "", "not found", false},
 		"container":      {map[string]string{"/run/systemd/container": "x"}, loads, "", "container", false},

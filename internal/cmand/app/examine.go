@@ -89,7 +89,7 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 		DirectPath: func(ctx context.Context, vm *conf.VM, node string) error {
 			return hypervisor.CheckDirectPath(ctx, dialer, vm, node)
 		},
-		Certificates: func(vm *conf.VM) error { return hypervisor.CheckCertificates("/", vm, me.Name) },
+		Certificates: func(vm *conf.VM) error { return hypervisor.CheckCertificates(ctx, "/", vm, me.Name) },
 		LockManager:  hypervisor.LockManager, LibvirtGuests: hypervisor.LibvirtGuests,
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
 		Readiness:  func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, p, req) },

@@ -37,7 +37,11 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 		},
 		Libvirt: h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {
-			return hypervisor.CheckPeer(ctx, &ssh.Dialer{}, &conf.Config{Services: []conf.Service{svc}}, node)
+			err := hypervisor.CheckPeer(ctx, &ssh.Dialer{}, &conf.Config{Services: []conf.Service{svc}}, node)
+			if err != nil || !svc.VM.Memory.Direct {
+				return err
+			}
+			return hypervisor.CheckDirectPath(ctx, &ssh.Dialer{}, svc.VM, node)
 		},
 	}
 }

@@ -66,6 +66,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	}
 	n := &node{listener: listener, paths: p, qdisk: b.quorumDisk(), log: b.log}
 	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
+	b.loadSoftdog(ctx)
 	// Start the watchdog before joining, because this node can lose quorum as soon as it has joined.
 	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil {
 		listener.Close()
@@ -220,6 +221,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 		},
 	}
 	o.Storage, o.Self.Storage = b.storage, &b.storageReport
+	o.Audit = auditHost{devices, n.host}
 	o.Self.AlignHeartbeats = true
 	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
 	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir

@@ -63,6 +63,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.keepConfig(&d.files)
 		d.monitor.RecheckAll()
 		wait.Wake(d.startGuard.changes)
+		d.auditSoon()
 		d.remeasure()
 		d.reconfiguring.run(&d.files, func() {
 			if err := d.o.Reconfigure(ctx, e.Conf, e.Expected); err != nil {

@@ -171,6 +171,8 @@ type Options struct {
 	Keyring Keyring
 	// FenceRunner runs fence agents for fence_node and fence_check. If it is nil, both are refused.
 	FenceRunner FenceRunner
+	// Audit tests BMCs and migration paths. It may be nil, and needs FenceRunner.
+	Audit AuditHost
 	// WatchdogKills returns the VMs that the watchdog process has killed since the previous call. It may be nil.
 	WatchdogKills func() []watchdog.Kill
 	// Inquirer asks about an absent node before its startup fencing. It may be nil.
@@ -214,6 +216,7 @@ type Daemon struct {
 	stateFiles
 	healthChecks
 	examiner
+	*auditor
 	observer
 	releaser
 	holder
@@ -275,12 +278,14 @@ func New(o Options, config string) *Daemon {
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
 	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner}
+	d.auditor = newAuditor(&d.fenceCommands, o)
+	d.fenceCommands.checked = d.refreshAudits
 	d.configHistory = configHistory{link: l, o: &o}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
 	d.observer = observer{link: l, host: o.Observer}
 	d.releaser = releaser{link: l, persister: o.Persister, daemon: d, turn: make(chan struct{}, 1)}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
-	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
+	d.healthChecks = healthChecks{link: l, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
@@ -353,6 +358,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.monitorDevice(inner) })
 	d.wg.Go(func() { d.monitor.Run(inner) })
 	d.wg.Go(func() { d.monitorSizes(inner) })
+	d.startAudits(inner)
 	if d.o.Storage != nil {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })
 	}

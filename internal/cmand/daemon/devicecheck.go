@@ -63,6 +63,9 @@ func (f *fenceCommands) CheckFenceDevices(ctx context.Context, q wire.FenceDevic
 			byNode[id], silent[id] = r.Runs, r.Problem
 		}
 	}
+	if q.All {
+		f.checked(ctx)
+	}
 	if ctx.Err() != nil {
 		return answer, context.Cause(ctx)
 	}

@@ -36,8 +36,9 @@ type FenceRunner interface {
 // fenceCommands serves fence_node, fence_check and fence_ack_manual.
 type fenceCommands struct {
 	*link
-	runner          FenceRunner // if nil, fence_node and fence_check are refused
-	checkingDevices atomic.Bool // whether fence_check is querying the devices from this node
+	runner          FenceRunner           // if nil, fence_node and fence_check are refused
+	checked         func(context.Context) // called after all members have queried the devices
+	checkingDevices atomic.Bool           // whether fence_check is querying the devices from this node
 }
 
 // errNoRunner refuses a request for which this daemon has no driver.

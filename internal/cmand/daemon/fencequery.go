@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -11,6 +12,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -34,6 +36,36 @@ func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun, armed bool)
 	return strings.ToValidUTF8(problem, "")
 }
 
+// deviceFault returns "device: cause" if a status query shows that the device cannot fence its node, or else "".
+func deviceFault(c *conf.Config, r wire.FenceRun, nodeRuns bool) string {
+	agent := path.Base(r.Agent)
+	switch {
+	case r.Name == "" || agent == "fence_manual" || agent == "fence_watchdog":
+	case !r.OK():
+		return strings.ToValidUTF8(fmt.Sprintf("%.400s", cluster.DeviceFailure(r.Name, c.Secrets.Redact(r.Error))), "")
+	case r.Result == "status off" && nodeRuns && fence.SwitchesPower(agent):
+		return r.Name + ": it reports that the running node is off"
+	}
+	return ""
+}
+
+// fenceFault returns the first deviceFault of a member. Methods with the same agent are alternatives of which one is
+// enough, as in a guest cluster with a method for each host.
+func fenceFault(c *conf.Config, n conf.Node, runs []wire.FenceRun) string {
+	runs = slices.DeleteFunc(slices.Clone(runs), func(r wire.FenceRun) bool { return r.Node != n.Name })
+	sortRuns(c, runs)
+	faults := map[int]string{}
+	for _, r := range runs {
+		faults[r.Method] = cmp.Or(faults[r.Method], deviceFault(c, r, true))
+	}
+	for _, r := range runs {
+		if !slices.ContainsFunc(runs, func(other wire.FenceRun) bool { return other.Agent == r.Agent && faults[other.Method] == "" }) {
+			return faults[r.Method]
+		}
+	}
+	return ""
+}
+
 // shareFenceResults multicasts the status of the fence devices of the given nodes. With onlyNews, it
 // omits unchanged results.
 func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, nodes []conf.Node, runs []wire.FenceRun, onlyNews bool) {
@@ -45,18 +77,26 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 		if m == nil {
 			return nil
 		}
-		problems := map[cluster.NodeID]string{}
+		problems, faults := map[cluster.NodeID]string{}, map[cluster.NodeID]string{}
 		for _, n := range nodes {
 			known := m.Nodes[n.ID]
 			problem := fenceProblem(c, n, runs, known != nil && known.Watchdog != 0)
-			if last, checked := m.FenceProblem(n.ID); !onlyNews || !checked || last != problem {
+			fault := ""
+			if m.SharesAudits() && f.core.View().Members.Has(n.ID) {
+				fault = fenceFault(c, n, runs)
+			}
+			last, checked := m.FenceProblem(n.ID)
+			if same := checked && last == problem && m.FenceFault(n.ID) == fault; !onlyNews || !same {
 				problems[n.ID] = problem
+			}
+			if fault != "" {
+				faults[n.ID] = fault
 			}
 		}
 		if len(problems) == 0 {
 			return nil
 		}
-		return f.core.Multicast(time.Now(), rgmanager.FenceChecked{Node: f.self, Problems: problems})
+		return f.core.Multicast(time.Now(), rgmanager.FenceChecked{Node: f.self, Problems: problems, Faults: faults})
 	})
 }
 
@@ -71,7 +111,7 @@ func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
 		v = health.FenceView{Conf: m.Conf(), Cluster: st.Cluster, Members: f.core.View().Members}
 		v.Quiet = st.Quorate && len(st.Fencing) == 0 && st.Manager.Maintenance == "" && !f.checkingDevices.Load()
 		for _, id := range v.Members {
-			if problem, checked := m.FenceProblem(id); checked && problem == "" {
+			if problem, checked := m.FenceProblem(id); checked && problem+m.FenceFault(id) == "" {
 				v.Working = v.Working.With(id)
 			}
 		}

@@ -27,6 +27,8 @@ type healthChecks struct {
 	monitor *health.Monitor
 	// diskRivals returns the services that have a disk of a VM.
 	diskRivals func(ctx context.Context, c *conf.Config, service string) []string
+	// doubtRoutes schedules a test of the migration paths.
+	doubtRoutes func()
 	// awaitsHook holds true for each VM that lacked a disk at the last check of its migration's target, which a
 	// libvirt hook there may supply.
 	awaitsHook sync.Map
@@ -71,6 +73,9 @@ func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, quest
 func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
 	report, err := h.monitor.CheckNow(ctx, q.Question, q.Time)
 	a := answer{ID: q.ID, Ready: &report}
+	if len(q.MigrateTo) > 0 { // the status must agree with the dry run
+		h.doubtRoutes()
+	}
 	h.runOnLoop(ctx, func() []local.Effect {
 		if err != nil {
 			a.Ready, a.Problem = nil, h.conf().Secrets.Redact(err.Error())
@@ -99,6 +104,7 @@ func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action
 	case rgmanager.Start:
 		h.monitor.Recheck(a.Service)
 	case rgmanager.Migrate:
+		h.doubtRoutes()
 		h.monitor.Recheck(a.Service)
 		h.wg.Go(func() {
 			h.askChecks(ctx, checkTime, map[cluster.NodeID]health.Question{a.To: {Services: []string{a.Service}}})

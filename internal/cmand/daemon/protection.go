@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/audit"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -50,12 +51,7 @@ func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
 		return cluster.Protection{}, cmp.Or[error](err, &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()})
 	}
 	report, err := m.Protection(deviceProblem)
-	c := m.Conf()
-	for _, n := range c.Nodes {
-		if c.FencedOnlyByBMC(n) {
-			report.FencedOnlyByBMC = append(report.FencedOnlyByBMC, n.Name)
-		}
-	}
+	audit.Results(m.Audits()).Complete(m.Conf(), &report)
 	for _, name := range m.Names() {
 		if s := m.Services[name]; s.State == cluster.Disabled && s.MayRun.Has(s.UnmanagedOn) {
 			report.RunningDisabled = append(report.RunningDisabled, name)

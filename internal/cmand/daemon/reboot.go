@@ -52,6 +52,7 @@ func (d *Daemon) previewReboot(ctx context.Context, event func(id string) rgmana
 	d.query(ctx, func() {
 		request, members = event("dry run"), d.core.View().Members
 	})
+	later := d.testLaterRoutes(ctx)
 	facts := map[cluster.NodeID]cluster.RebootFacts{}
 	for i, f := range wait.Map(members, len(members), func(id cluster.NodeID) cluster.RebootFacts { return d.askRebootFacts(ctx, id) }) {
 		facts[members[i]] = f
@@ -60,7 +61,7 @@ func (d *Daemon) previewReboot(ctx context.Context, event func(id string) rgmana
 	if m == nil {
 		return wire.Answer{Result: cluster.NoQuorum}, err
 	}
-	result, t := m.TryReboot(request, facts, p.refuse)
+	result, t := m.TryReboot(request, facts, func(a rgmanager.Action) string { return cmp.Or(p.refuse(a), later(a)) })
 	t.Warnings = append(t.Warnings, p.warnings...)
 	return wire.Answer{Result: result, Problem: t.Problem, DryRun: &t}, nil
 }

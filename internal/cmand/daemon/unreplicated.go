@@ -20,6 +20,7 @@ type unreplicated struct {
 	Removal      *removal             `json:",omitempty"`
 	CheckDevices *deviceCheckQuestion `json:"Rehearse,omitempty"`  // asks for the status of fence devices
 	Examine      *question            `json:",omitempty"`          // asks to run the checks of cmand doctor
+	Audit        *auditQuestion       `json:",omitempty"`          // asks to test fence devices or migration paths
 	Check        *checkQuestion       `json:",omitempty"`          // asks for a readiness check of VMs
 	Abort        *abort               `json:",omitempty"`          // asks to abort a migration
 	Sync         *recordSync          `json:",omitempty"`          // asks to multicast a VM's changes in libvirt (clusvcadm --sync); local.Core answers
@@ -53,6 +54,7 @@ type answer struct {
 	ID        string
 	Runs      []wire.FenceRun      `json:",omitempty"` // answers unreplicated.CheckDevices
 	Found     *cluster.Examination `json:",omitempty"` // answers unreplicated.Examine
+	Audit     auditAnswer          `json:",omitzero"`  // answers unreplicated.Audit
 	Ready     *readiness.Report    `json:",omitempty"` // answers unreplicated.Check
 	Usage     *cluster.Usage       `json:",omitempty"` // answers unreplicated.Observe
 	Image     []byte               `json:",omitempty"` // answers unreplicated.Observe
@@ -114,6 +116,9 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	if q := what.Examine; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.examineFor(ctx, *q) })
 	}
+	if q := what.Audit; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerAudit(ctx, *q) })
+	}
 	if q := what.Check; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerCheck(ctx, *q) })
 	}
@@ -163,6 +168,7 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	}
 	d.departed(ctx, v)
 	d.keyViewed(v)
+	d.auditViewed()
 	d.monitor.YieldFenceDevices()
 }
 

@@ -421,7 +421,7 @@ var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
 	UnexpectedState{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
-	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
+	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
 	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{},
 }

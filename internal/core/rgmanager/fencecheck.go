@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"fmt"
 
 	"fangnetz/internal/model/cluster"
@@ -12,6 +13,8 @@ type FenceChecked struct {
 	// Problems maps each checked node to the reason why none of its fence methods passed. An empty string
 	// means that one method passed.
 	Problems map[cluster.NodeID]string
+	// Faults describes a faulty device of each node in Problems that has one, even if another method has passed.
+	Faults map[cluster.NodeID]string `json:",omitempty" since:"13"`
 }
 
 func (FenceChecked) kind() string { return "fence-check" }
@@ -25,6 +28,7 @@ type fenceCheck struct {
 	Problem string `json:",omitempty"`
 	By      cluster.NodeID
 	At      Time
+	Fault   string `json:",omitempty" since:"13"`
 }
 
 // fenceCheckOverlap is how long, in milliseconds, failed checks by other members are ignored after one
@@ -39,7 +43,10 @@ func (m *Manager) fenceChecked(ev FenceChecked) {
 		last := n.FenceCheck
 		otherSucceeded := last != nil && last.Problem == "" && last.By != ev.Node && m.Now-last.At < fenceCheckOverlap
 		if victim != ev.Node && (problem == "" || !otherSucceeded) {
-			n.FenceCheck = &fenceCheck{problem, ev.Node, m.Now}
+			n.FenceCheck = &fenceCheck{Problem: problem, By: ev.Node, At: m.Now}
+		}
+		if victim != ev.Node && m.SharesAudits() { // the other member's success may precede a change of the device
+			n.FenceCheck.Fault = ev.Faults[victim]
 		}
 	}
 }
@@ -50,4 +57,9 @@ func (m *Manager) FenceProblem(id cluster.NodeID) (problem string, checked bool)
 		return c.Problem, true
 	}
 	return "", false
+}
+
+// FenceFault describes a device of a node that has failed its last status query, or returns "".
+func (m *Manager) FenceFault(id cluster.NodeID) string {
+	return cmp.Or(m.node(id).FenceCheck, &fenceCheck{}).Fault
 }

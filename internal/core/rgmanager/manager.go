@@ -261,8 +261,8 @@ func (m *Manager) apply(ev Event) {
 		m.measured(ev.Node, ev.Measurement)
 	case HealthChanged:
 		m.healthChanged(ev)
-	case FenceChecked:
-		m.fenceChecked(ev)
+	case FenceChecked, Audited:
+		m.storeTestResults(ev)
 	case Impaired:
 		m.impaired(ev)
 	case Elapsed:

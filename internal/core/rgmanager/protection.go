@@ -17,6 +17,7 @@ import (
 // the quorum device is unreliable; it is the only input that is not replicated.
 func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	report := cluster.Protection{Risks: []cluster.Risk{}}
+	m.addFencingDefects(&report)
 	t, err := m.forecast()
 	if err != nil {
 		return report, err

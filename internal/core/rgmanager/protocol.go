@@ -34,6 +34,7 @@ func (m *Manager) speak(protocol int) {
 	if !m.KnowsOtherTools() {
 		m.forgetOtherTools()
 	}
+	m.downgradeAudits()
 	if m.protocol < featureAbsence {
 		m.LapsedInPlace = false
 		for _, id := range m.nodeIDs() {

@@ -152,6 +152,8 @@ type node struct {
 	Health health `json:",omitzero"`
 	// FenceCheck is nil until a member has queried the node's fence devices.
 	FenceCheck *fenceCheck `json:",omitempty"`
+	// Audit is nil until the node has reported one.
+	Audit *cluster.Audit `json:",omitempty" since:"13"`
 	// Failed is set from a failure of the node until its failback_delay has expired.
 	Failed bool `json:",omitempty"`
 	// PendingEviction is set while fault_fencing evacuates and evicts the node. It is only used in state ready.

@@ -3,6 +3,7 @@ package fence
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,12 +21,16 @@ var powerAgents = strings.Fields(`
 	tripplite_snmp wti
 	dummy lpar pve rhevm vbox virsh vmware vmware_rest vmware_soap xenapi`)
 
+// SwitchesPower reports whether an agent is known to switch a node's power.
+func SwitchesPower(agent string) bool {
+	return slices.Contains(powerAgents, strings.TrimPrefix(filepath.Base(agent), "fence_"))
+}
+
 // rebootsByOffAndOn reports whether the agent invocation l is a reboot that the agent implements by switching
 // the power off and on. The function fence_action in the fence agents' Python library works that way. Versions
 // of an agent that use the library are recognized by the parameter retry_on, which the library adds.
 func (l line) rebootsByOffAndOn() bool {
-	switchesPower := slices.Contains(powerAgents, strings.TrimPrefix(l.name(), "fence_"))
-	if !switchesPower || l.action() != "reboot" || l.meta.parameter("retry_on") == nil {
+	if !SwitchesPower(l.agent) || l.action() != "reboot" || l.meta.parameter("retry_on") == nil {
 		return false
 	}
 	for _, action := range []string{"off", "on", "reboot", "status"} {

@@ -129,7 +129,7 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	m.probeNow(ctx, others, func(found *readiness.Problem) bool { return severityOf(found) != cluster.Hung })
 	wg.Wait()
 	vms := m.selectVMs(func(v *vm) bool { return asked(v.svc.FullName()) })
-	report, err := m.check(ctx, readiness.Request{VMs: vms, MigrateTo: q.MigrateTo, Live: q.Live, Timeout: time.Until(deadline)}, false)
+	report, err := m.check(ctx, readiness.Request{VMs: vms, MigrateTo: q.MigrateTo, Memory: readiness.DirectPaths(vms), Live: q.Live, Timeout: time.Until(deadline)}, false)
 	m.probeNow(ctx, m.unmetAmong(report, slices.Concat(storage, others)), func(found *readiness.Problem) bool { return found == nil })
 	m.submit(ctx)
 	if q.Live != "" && m.neverChecked(vms, report, err) {

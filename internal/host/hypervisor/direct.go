@@ -46,11 +46,26 @@ func (e endpoint) knock(ctx context.Context) error {
 	if int(e.last)-int(e.first)+1 < sparePorts {
 		return nil
 	}
-	c, err := (&net.Dialer{Timeout: knockTime}).DialContext(ctx, "tcp", netip.AddrPortFrom(e.address, e.last).String())
-	if err == nil {
-		c.Close()
-	} else if !errors.Is(err, syscall.ECONNREFUSED) {
+	if err := e.connect(ctx, e.last); !errors.Is(err, syscall.ECONNREFUSED) {
+		return err
+	}
+	return nil
+}
+
+func (e endpoint) connect(ctx context.Context, port uint16) error {
+	c, err := (&net.Dialer{Timeout: knockTime}).DialContext(ctx, "tcp", netip.AddrPortFrom(e.address, port).String())
+	if err != nil {
 		return fmt.Errorf("cannot reach %s; open TCP ports %d to %d in its firewall: %w", e.address, e.first, e.last, err)
+	}
+	return c.Close()
+}
+
+// dropsPackets returns an error if a knock times out. libvirtd connects without a timeout, so dropped packets would
+// block it for two minutes. Other errors do not.
+func (e endpoint) dropsPackets(ctx context.Context) error {
+	err := e.knock(ctx)
+	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+		return err
 	}
 	return nil
 }
@@ -88,9 +103,7 @@ func (t *tunnel) route(ctx context.Context, path conf.MemoryPath, host string, f
 	if err != nil {
 		return 0, err
 	}
-	// libvirtd connects without a timeout, so dropped packets would block it for two minutes. Other errors do not.
-	err = e.knock(ctx)
-	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+	if err := e.dropsPackets(ctx); err != nil {
 		return 0, err
 	}
 	t.direct = e

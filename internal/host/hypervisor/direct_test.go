@@ -1,10 +1,12 @@
 package hypervisor
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -103,8 +105,26 @@ func TestCheckCertificates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(CheckCertificates(root, &conf.VM{}, "n1")); !strings.Contains(got, c.want) {
+		if got := fmt.Sprint(CheckCertificates(t.Context(), root, &conf.VM{}, "n1")); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestListenerSharesASinglePort(t *testing.T) {
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := netip.MustParseAddrPort(other.Addr().String())
+	question, _ := json.Marshal(pathQuestion{Address: at.Addr(), First: at.Port(), Last: at.Port()})
+	time.AfterFunc(50*time.Millisecond, func() { other.Close() })
+	for busy, want := range map[bool]uint16{false: at.Port(), true: 0} {
+		var out bytes.Buffer
+		var a pathAnswer
+		err := ServeDirectPath(t.Context(), bytes.NewReader(question), &out, func() bool { return busy })
+		if err := errors.Join(err, json.Unmarshal(out.Bytes(), &a)); err != nil || a.Port != want || a.Problem != "" {
+			t.Errorf("busy %v: %+v, %v; want port %d", busy, a, err, want)
 		}
 	}
 }

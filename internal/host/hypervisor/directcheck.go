@@ -1,96 +1,170 @@
 package hypervisor
 
 import (
-	"cmp"
+	"bufio"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
+	"encoding/json"
+	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
+	"io"
+	"net"
+	"net/netip"
+	"syscall"
 	"time"
 
-	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
+	"fangnetz/internal/sys/wait"
 )
 
-// certificateNotice is how long before its expiry a certificate is reported.
-const certificateNotice = 30 * 24 * time.Hour
+// ListenCommand is the subcommand of cmand that runs ServeDirectPath.
+const ListenCommand = "migration-listen"
+
+// pathQuestion asks the target of a direct path to stand in for its QEMU.
+type pathQuestion struct {
+	Address     netip.Addr
+	First, Last uint16
+	TLS         bool
+}
+
+// pathAnswer is sent while the target listens.
+type pathAnswer struct {
+	Port    uint16 // 0 if no port can be spared
+	Server  credentials
+	Problem string
+}
 
 // CheckDirectPath tests the direct path that a VM's memory would take to a node. It returns nil if the SSH login
 // fails, which CheckPeer reports.
 func CheckDirectPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) error {
-	to, err := target(vm, node)
-	if err != nil {
-		return nil
-	}
-	login, err := dialer.Dial(ctx, to)
-	if err != nil {
-		return nil
-	}
-	defer login.Close()
-	e, err := directEndpoint(ctx, login, vm.Memory.Network)
-	if err != nil {
-		return err
-	}
-	return e.knock(ctx)
+	_, err := CheckRoute(ctx, dialer, vm, node)
+	return err
 }
 
-// CheckCertificates tests the files with which this node, named `node`, sends and receives a VM over TLS. `root`
-// is the prefix of all paths.
-func CheckCertificates(root string, vm *conf.VM, node string) error {
+// CheckRoute tests the SSH login of a VM's migration to a node, and then its direct path if it has one.
+func CheckRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) (login, direct error) {
 	to, err := target(vm, node)
 	if err != nil {
-		return nil // CheckPeer reports it
+		return err, nil
 	}
-	text, _ := os.ReadFile(filepath.Join(root, qemuConf)) // without the file, the defaults apply
-	settings, own := string(text), ""
-	if _, err := os.Stat(filepath.Join(root, "/etc/pki/libvirt-migrate")); err == nil {
-		own = "/etc/pki/libvirt-migrate"
-	}
-	dir := filepath.Join(root, cmp.Or(qemuSetting(settings, "migrate_tls_x509_cert_dir"), own, qemuSetting(settings, "default_tls_x509_cert_dir"), "/etc/pki/qemu"))
-	authority, err := os.ReadFile(filepath.Join(dir, "ca-cert.pem"))
+	conn, err := dialer.Dial(ctx, to)
 	if err != nil {
-		return err
+		return err, nil
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authority)
-	if err := checkCertificate(filepath.Join(dir, "server"), roots, x509.ExtKeyUsageServerAuth, to.Host); err != nil {
-		return err
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if !vm.Memory.Direct {
+		return nil, nil
 	}
-	if cmp.Or(qemuSetting(settings, "migrate_tls_x509_verify"), qemuSetting(settings, "default_tls_x509_verify")) == "0" {
-		return nil
-	}
-	return checkCertificate(filepath.Join(dir, "client"), roots, x509.ExtKeyUsageClientAuth, "")
+	return nil, checkDirect(ctx, conn, vm.Memory, to.Host)
 }
 
-// checkCertificate tests the files PREFIX-cert.pem and PREFIX-key.pem. `host` may be empty.
-func checkCertificate(prefix string, roots *x509.CertPool, usage x509.ExtKeyUsage, host string) error {
-	file := prefix + "-cert.pem"
-	chain, err := os.ReadFile(file)
+func checkDirect(ctx context.Context, conn *ssh.Conn, path conf.MemoryPath, host string) error {
+	e, err := directEndpoint(ctx, conn, path.Network)
 	if err != nil {
 		return err
 	}
-	key, err := os.ReadFile(prefix + "-key.pem")
-	if err != nil || strings.Contains(string(key), "ENCRYPTED") { // only libvirt has the passphrase
+	var client credentials
+	if path.TLS {
+		if client, err = loadCredentials(ctx, "/", clientRole); err != nil {
+			return fmt.Errorf("on the source, %w", err)
+		}
+	}
+	a, answered := askTarget(conn, pathQuestion{e.address, e.first, e.last, path.TLS})
+	switch {
+	case !answered: // release 0.5, or a login without root's rights
+		return e.knock(ctx)
+	case a.Problem != "":
+		return errors.New("on the target, " + a.Problem)
+	case a.Port != 0:
+		if err := e.connect(ctx, a.Port); err != nil {
+			return err
+		}
+	}
+	if err := e.dropsPackets(ctx); err != nil || !path.TLS {
 		return err
 	}
-	pair, err := tls.X509KeyPair(chain, key)
+	return handshake(client, a.Server, host)
+}
+
+// askTarget starts ServeDirectPath on the target. It ends with the connection.
+func askTarget(conn *ssh.Conn, q pathQuestion) (a pathAnswer, answered bool) {
+	s, err := conn.NewSession()
 	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+		return a, false
 	}
-	leaf, others := pair.Leaf, x509.NewCertPool()
-	others.AppendCertsFromPEM(chain)
-	if len(leaf.DNSNames) == 0 && strings.EqualFold(leaf.Subject.CommonName, host) {
-		host = "" // unlike Go, GnuTLS accepts the common name
+	stdin, err1 := s.StdinPipe()
+	stdout, err2 := s.StdoutPipe()
+	started := errors.Join(err1, err2) == nil && s.Start(bourne("PATH=$PATH:/usr/local/sbin:/usr/sbin; echo; exec cmand "+ListenCommand)) == nil
+	if !started || json.NewEncoder(stdin).Encode(q) != nil {
+		return a, false
 	}
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: others, DNSName: host, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+	lines := bufio.NewScanner(stdout)
+	for lines.Buffer(nil, 4<<20); lines.Scan(); { // a login shell can print other lines first
+		if json.Unmarshal(lines.Bytes(), &a) == nil {
+			return a, true
+		}
 	}
-	if time.Until(leaf.NotAfter) < certificateNotice {
-		return fmt.Errorf("%s %w on %s", file, cluster.ErrExpires, leaf.NotAfter.Format(time.DateOnly))
+	return a, false
+}
+
+// ServeDirectPath stands in for the QEMU that would receive a migration on this host. It loads QEMU's certificates
+// and listens on its port, until one connection arrives or the input ends. `busy` reports whether a real migration
+// may be about to take a port.
+func ServeDirectPath(ctx context.Context, in io.Reader, out io.Writer, busy func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var q pathQuestion
+	err := json.NewDecoder(in).Decode(&q)
+	if err != nil {
+		return err
+	}
+	var a pathAnswer
+	var l *net.TCPListener
+	if q.TLS {
+		a.Server, err = loadCredentials(ctx, "/", serverRole)
+	}
+	if err == nil {
+		l, err = q.listen(busy())
+	}
+	// In a small range, the tests of other nodes can briefly hold every port.
+	for tries := 0; errors.Is(err, syscall.EADDRINUSE) && tries < 10 && wait.Sleep(ctx, 200*time.Millisecond) == nil; tries++ {
+		l, err = q.listen(busy())
+	}
+	if err != nil {
+		a.Problem = err.Error()
+	}
+	if l != nil {
+		a.Port = l.Addr().(*net.TCPAddr).AddrPort().Port()
+		context.AfterFunc(ctx, func() { l.Close() })
+	}
+	if err := json.NewEncoder(out).Encode(a); err != nil || l == nil {
+		return err
+	}
+	go func() {
+		io.Copy(io.Discard, in)
+		cancel()
+	}()
+	if c, err := l.Accept(); err == nil {
+		c.Close()
 	}
 	return nil
+}
+
+// listen takes the lowest free port, as libvirt does. libvirt reserves a port some time before QEMU binds it, so a
+// busy host uses only the upper half of its range, and returns no listener if that range is small.
+func (q pathQuestion) listen(busy bool) (l *net.TCPListener, err error) {
+	first, last := int(q.First), int(q.Last)
+	switch small := last-first+1 < sparePorts; {
+	case busy && small:
+		return nil, nil
+	case busy:
+		first = (first + last + 1) / 2
+	}
+	for port := first; port <= last; port++ {
+		if l, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(q.Address, uint16(port)))); err == nil {
+			return l, nil
+		}
+	}
+	return nil, fmt.Errorf("no TCP port from %d to %d is free: %w", first, last, err)
 }

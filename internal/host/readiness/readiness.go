@@ -49,6 +49,8 @@ type Request struct {
 	VMs []conf.Service
 	// MigrateTo lists the nodes to which this node might migrate each VM, keyed by service name.
 	MigrateTo map[string][]string
+	// Memory holds the result of DirectPaths. The encoding of a conf.VM is part of the protocol, and lacks that field.
+	Memory map[string]conf.MemoryPath `json:",omitempty"`
 	// Live is the XML of a running VM, which must be the only entry in the field VMs. If set, it is checked
 	// instead of the definition for the next start.
 	Live string
@@ -96,7 +98,7 @@ type Node struct {
 	ImageStorage func(svc conf.Service) vmrecord.StorageMap
 	// Libvirt returns the libvirtd that the VM belongs to.
 	Libvirt func(svc conf.Service) (Libvirt, error)
-	// Login connects to libvirtd on another node as a migration of the VM would.
+	// Login connects to libvirtd on another node as a migration of the VM would, and tests its direct path.
 	Login func(ctx context.Context, svc conf.Service, node string) error
 }
 

@@ -15,6 +15,10 @@ type Protection struct {
 	Pinned []string `json:"pinned,omitempty"`
 	// FenceUnchecked are the nodes whose fence devices have not been queried yet.
 	FenceUnchecked []string `json:"fence_unchecked,omitempty"`
+	// FenceUnproven are the nodes with a power method that is not proven to switch that very node.
+	FenceUnproven []string `json:"fence_unproven,omitempty"`
+	// Defects count even if no started service is at risk.
+	Defects []Defect `json:"defects,omitempty"`
 	// FencedOnlyByBMC are the nodes that cannot be fenced after a power failure. Risks assumes that they can.
 	FencedOnlyByBMC []string `json:"fenced_only_by_bmc,omitempty"`
 	// RunningDisabled are the disabled services that were started outside the cluster. They are not examined.
@@ -76,6 +80,8 @@ func (p Protection) Summary() string {
 	switch {
 	case len(p.Risks) > 0:
 		return fmt.Sprintf("At risk if a node fails: %d of %s.", len(p.Unprotected()), Plural(p.Services, "started service"))
+	case len(p.Defects) > 0:
+		return "Fencing or migration has " + Plural(len(p.Defects), "known defect") + "."
 	case len(p.Pinned) > 0:
 		return "No started service is at risk except " + Abbreviate(p.Pinned) + ", which can run on one node only."
 	case p.Services == 0:

@@ -9,11 +9,35 @@ import (
 // bmcAgents lists the name prefixes of the fence agents that use the node's own BMC.
 var bmcAgents = []string{"fence_ipmilan", "fence_idrac", "fence_drac", "fence_ilo", "fence_imm", "fence_rsa", "fence_rsb", "fence_redfish", "fence_amt"}
 
+// IsBMC reports whether a fence agent uses the node's own BMC.
+func IsBMC(agent string) bool {
+	return slices.ContainsFunc(bmcAgents, func(name string) bool { return strings.HasPrefix(path.Base(agent), name) })
+}
+
+// Resolve returns the devices of a method, each with its agent and all attributes in the order that the agent gets.
+func (c *Config) Resolve(m FenceMethod) (all []FenceDevice) {
+	for _, d := range m.Devices {
+		fd := FenceDevice{Name: d.Name, Attrs: d.Attrs}
+		if i := slices.IndexFunc(c.FenceDevices, func(fd FenceDevice) bool { return fd.Name == d.Name }); i >= 0 {
+			fd.Agent, fd.Attrs = c.FenceDevices[i].Agent, slices.Concat(d.Attrs, c.FenceDevices[i].Attrs)
+		}
+		all = append(all, fd)
+	}
+	return all
+}
+
+// ReliesOnWatchdog reports whether fence_watchdog could fence a node that has a watchdog device.
+func (c *Config) ReliesOnWatchdog(n Node) bool {
+	return len(c.Nodes) > 1 && !c.TwoNode && slices.ContainsFunc(n.Fence, func(m FenceMethod) bool {
+		return slices.ContainsFunc(c.Resolve(m), func(d FenceDevice) bool { return path.Base(d.Agent) == "fence_watchdog" })
+	})
+}
+
 // UsesBMC reports whether a fence method depends on the node's BMC.
 func (c *Config) UsesBMC(m FenceMethod) bool {
 	return slices.ContainsFunc(c.FenceDevices, func(fd FenceDevice) bool {
 		used := slices.ContainsFunc(m.Devices, func(d Device) bool { return d.Name == fd.Name })
-		return used && slices.ContainsFunc(bmcAgents, func(name string) bool { return strings.HasPrefix(path.Base(fd.Agent), name) })
+		return used && IsBMC(fd.Agent)
 	})
 }
 

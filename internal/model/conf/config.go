@@ -58,6 +58,8 @@ type Config struct {
 	StartGuard bool
 	// BusyTimeout is how long a drain or a shutdown waits for busy VMs.
 	BusyTimeout time.Duration
+	// Memory is the migration path of a VM that sets none.
+	Memory MemoryPath `json:"-"`
 	// ShutdownPolicy determines what happens to a node's services when its host shuts down or reboots; the
 	// default is stop. ShutdownTimeout limits the time for migrating them away; the default is 300 s. Both
 	// are Fangnetz extensions: <rm shutdown_policy shutdown_timeout>.

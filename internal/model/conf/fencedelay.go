@@ -41,11 +41,7 @@ func (c *Config) FenceDelay(n Node) (delay time.Duration) {
 
 // deviceAttr returns the value that the agent of a <device> receives for an attribute with one of the given names.
 func (c *Config) deviceAttr(d Device, names ...string) (value string) {
-	attrs := d.Attrs
-	if i := slices.IndexFunc(c.FenceDevices, func(fd FenceDevice) bool { return fd.Name == d.Name }); i >= 0 {
-		attrs = slices.Concat(d.Attrs, c.FenceDevices[i].Attrs)
-	}
-	for _, a := range attrs {
+	for _, a := range c.Resolve(FenceMethod{Devices: []Device{d}})[0].Attrs {
 		if slices.Contains(names, a.Key) {
 			value = a.Value
 		}

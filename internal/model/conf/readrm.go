@@ -49,6 +49,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	c.Limits.MigrationsSet = rm.SelectAttr("max_migrations") != nil
 	r.faultRecovery(rm, c)
 	r.defaultMemoryPath(rm)
+	c.Memory = r.set.services["vm"].VM.Memory
 	r.centralProcessing(rm, c)
 	r.domains(r.one(rm, "failoverdomains"), c)
 	shared := map[string]*etree.Element{} // the children of <resources>, keyed by full name

@@ -59,7 +59,8 @@ func Run(ctx context.Context, cmd *exec.Cmd) error {
 // Start starts cmd, which must come from exec.Command. An unkillable child can write after
 // Wait has returned, so its output should go to a file or a Buffer.
 func Start(cmd *exec.Cmd) (*Process, error) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Setpgid = true
 	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, outputTimeout)
 	outputs, err := redirect(cmd)
 	if err == nil {

@@ -1,0 +1,126 @@
+package rgmanager
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// featureAudit is the protocol version from which the members share their audits and the faults of single fence devices.
+const featureAudit = 13
+
+// Audited replaces the audit of a node.
+type Audited struct {
+	Node  cluster.NodeID
+	Audit cluster.Audit
+}
+
+func (Audited) kind() string { return "audit" }
+
+// Since returns the protocol version that introduced the event.
+func (Audited) Since() int { return featureAudit }
+
+func (e Audited) String() string { return fmt.Sprintf("audit by %d", e.Node) }
+
+func (m *Manager) storeTestResults(ev Event) {
+	switch ev := ev.(type) {
+	case FenceChecked:
+		m.fenceChecked(ev)
+	case Audited:
+		if m.SharesAudits() {
+			m.node(ev.Node).Audit = &ev.Audit
+		}
+	}
+}
+
+// SharesAudits reports whether all members know the event Audited.
+func (m *Manager) SharesAudits() bool { return m.protocol >= featureAudit }
+
+// downgradeAudits forgets what an older member cannot hold.
+func (m *Manager) downgradeAudits() {
+	if m.SharesAudits() {
+		return
+	}
+	for _, id := range m.nodeIDs() {
+		n := m.node(id)
+		if n.Audit = nil; n.FenceCheck != nil {
+			n.FenceCheck.Fault = ""
+		}
+	}
+}
+
+// Audits returns the latest audit of each member. Callers must not modify their maps.
+func (m *Manager) Audits() map[cluster.NodeID]cluster.Audit {
+	all := map[cluster.NodeID]cluster.Audit{}
+	for _, id := range m.nodesWhere((*node).isMember) {
+		all[id] = *cmp.Or(m.node(id).Audit, &cluster.Audit{})
+	}
+	return all
+}
+
+// addFencingDefects completes a report with the fence methods that cannot work, even if another method can.
+func (m *Manager) addFencingDefects(report *cluster.Protection) {
+	for _, c := range m.conf.Nodes {
+		n := m.node(c.ID)
+		add := func(kind cluster.DefectKind, text string) {
+			report.Defects = append(report.Defects, cluster.Defect{Node: c.Name, Kind: kind, Text: text})
+		}
+		fenceable := n.isMember() && len(m.conf.Nodes) > 1
+		if fault := m.FenceFault(c.ID); fenceable && fault != "" {
+			add(cluster.DefectFenceDevice, "a fence device of "+c.Name+" does not work: "+fault)
+		}
+		if fenceable && m.LacksWatchdog(m.conf, c.ID) {
+			add(cluster.DefectWatchdog, cluster.NoWatchdog(c.Name))
+		}
+		if fenceable && m.selfFence(n) == 0 {
+			c.Fence = slices.DeleteFunc(slices.Clone(c.Fence), m.selfFencing)
+		}
+		if m.conf.FencedOnlyByBMC(c) {
+			report.FencedOnlyByBMC = append(report.FencedOnlyByBMC, c.Name)
+		}
+	}
+}
+
+// LacksWatchdog reports whether a configuration relies on a watchdog device that a member has not armed.
+func (m *Manager) LacksWatchdog(c *conf.Config, id cluster.NodeID) bool {
+	n := c.NodeByID(id)
+	return n != nil && c.ReliesOnWatchdog(*n) && m.node(id).Watchdog == 0
+}
+
+// EnabledService returns a service that may run or start, or "" if all are disabled.
+func (m *Manager) EnabledService() string {
+	for _, s := range m.ranked {
+		if s.State != cluster.Disabled || s.Job != nil {
+			return s.name
+		}
+	}
+	return ""
+}
+
+// FenceTestObstacle returns why a node may not fence another one as a test, or "".
+func (m *Manager) FenceTestObstacle(tester cluster.NodeID) string {
+	switch {
+	case len(m.conf.Nodes) == 1:
+		return "a single node is never fenced"
+	case !m.Quorate:
+		return "the cluster has no quorum"
+	case !m.SharesAudits():
+		return "a member runs an older release"
+	case m.inMaintenance() || m.Rolling.active() != nil:
+		return "maintenance mode or a rolling reboot is in progress"
+	case m.EnabledService() != "":
+		return m.EnabledService() + " is not disabled, and a miswired device could switch off any node"
+	}
+	for _, c := range m.conf.Nodes {
+		switch n := m.node(c.ID); {
+		case !n.isMember():
+			return c.Name + " is not a member"
+		case c.ID != tester && n.Audit != nil && n.Audit.Testing:
+			return "another test is in progress on " + c.Name
+		}
+	}
+	return ""
+}

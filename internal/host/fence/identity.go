@@ -1,0 +1,148 @@
+package fence
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/sys/wait"
+)
+
+// ipmiTime limits one run of ipmitool.
+const ipmiTime = 15 * time.Second
+
+// ipmiAgents are the names of fence_ipmilan, without the prefix "fence_". All but the first default to IPMI 2.0.
+var ipmiAgents = []string{"ipmilan", "ipmilanplus", "idrac", "imm", "ilo3", "ilo4", "ilo5"}
+
+// HostIdentity reads the identity of this host from its firmware, and in-band from its BMC.
+func (f *Fencer) HostIdentity(ctx context.Context) cluster.Identity {
+	id, _ := f.readIdentity(ctx, nil, "") // many hosts have no in-band interface
+	uuid, _ := wait.Call(ctx, func(context.Context) ([]byte, error) { return os.ReadFile("/sys/class/dmi/id/product_uuid") })
+	id.UUID = parseGUID(string(uuid))
+	return id
+}
+
+// BMCIdentity asks a BMC over the network for its identity. If the agent does not use plain IPMI, the identity is
+// only the configured address. The error says why the login has failed.
+func (f *Fencer) BMCIdentity(ctx context.Context, d conf.FenceDevice) (cluster.Identity, error) {
+	l := line{agent: d.Agent, attrs: d.Attrs}
+	get := func(names ...string) string { value, _ := l.value(names...); return value }
+	agent, address := slices.Index(ipmiAgents, strings.TrimPrefix(l.name(), "fence_")), get("ip", "ipaddr")
+	if sharedByBlades := get("target", "plug", "port") != ""; sharedByBlades || address == "" {
+		return cluster.Identity{}, nil
+	}
+	if agent < 0 || get("hexadecimal_kg") != "" {
+		if _, err := netip.ParseAddr(address); err != nil || get("ipport") != "" { // a port may be forwarded to any BMC
+			address = ""
+		}
+		return cluster.Identity{Address: address}, nil
+	}
+	args := []string{"-I", "lan", "-H", address, "-E", "-v", "-N", "1", "-R", "2"}
+	if plus := get("lanplus"); conf.IsYes(plus) || agent > 0 && !conf.IsNo(plus) {
+		args[1] = "lanplus"
+	}
+	for _, o := range [][]string{{"-p", "ipport"}, {"-U", "username", "login"}, {"-C", "cipher"}, {"-L", "privlvl"}, {"-A", "auth"}} {
+		if value := get(o[1:]...); value != "" {
+			args = append(args, o[0], value)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*ipmiTime)
+	defer cancel()
+	password := get("password", "passwd")
+	if script := get("password_script", "passwd_script"); script != "" {
+		out := proc.Head(4 << 10)
+		if f.execute(ctx, "/bin/sh", []string{"-c", script}, "", nil, out) != nil {
+			return cluster.Identity{}, errors.New("its password script fails")
+		}
+		password = strings.TrimSpace(out.Raw())
+	}
+	defer f.turn(ctx, d.Name)()
+	return f.readIdentity(ctx, args, password)
+}
+
+// readIdentity uses the raw form of Get System GUID, because the releases of ipmitool print a GUID differently.
+func (f *Fencer) readIdentity(ctx context.Context, args []string, password string) (cluster.Identity, error) {
+	guid, complaint := f.ipmitool(ctx, password, append(args, "raw", "0x06", "0x37"))
+	if err := loginFailure(complaint); err != nil {
+		return cluster.Identity{}, err
+	}
+	lan, _ := f.ipmitool(ctx, password, append(args, "lan", "print")) // some BMCs fail after the lines that matter
+	id := parseLAN(lan)
+	id.GUID = parseGUID(guid)
+	return id, nil
+}
+
+// ipmitool returns the program's output, and its standard error if it has failed. Both may contain secrets.
+func (f *Fencer) ipmitool(ctx context.Context, password string, args []string) (output, complaint string) {
+	program, err := find("ipmitool", f.searchPath())
+	if err != nil {
+		return "", ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, ipmiTime)
+	defer cancel()
+	cmd, stdout, stderr := exec.Command(program, args...), proc.Head(16<<10), proc.Head(16<<10)
+	cmd.Stdout, cmd.Stderr, cmd.Env = stdout, stderr, append(os.Environ(), "IPMITOOL_PASSWORD="+password)
+	if proc.Run(ctx, cmd) != nil {
+		complaint = stderr.String()
+	}
+	return stdout.String(), complaint
+}
+
+// loginFailure translates the messages of ipmitool -v. It returns nil unless the session has failed.
+func loginFailure(complaint string) error {
+	has := func(text string) bool { return strings.Contains(strings.ToLower(complaint), text) }
+	switch {
+	case !has("unable to establish"):
+		return nil
+	case has("hmac is invalid"):
+		return errors.New("the BMC rejects the password")
+	case has("unauthorized name"), has("invalid user name"):
+		return errors.New("the BMC does not know the user")
+	case has("algorithm"), has("no matching cipher"):
+		return ErrCipher
+	case has("privilege level"), has("unauthorized role"):
+		return errors.New("the user lacks the privilege level on the BMC")
+	}
+	return errors.New("the BMC opens no session; check its address, and that IPMI over LAN is on")
+}
+
+// ErrCipher means that a BMC needs another cipher suite.
+var ErrCipher = errors.New("the BMC rejects the cipher suite")
+
+// parseGUID returns the 16 bytes in a text in hexadecimal, or "" if there are none or they are a vendor's placeholder.
+func parseGUID(text string) string {
+	guid, err := hex.DecodeString(strings.ReplaceAll(strings.Join(strings.Fields(text), ""), "-", ""))
+	// The placeholders are all zeros, all ones, and 03000200-0400-0500-0006-000700080009 in any byte order.
+	if err != nil || len(guid) != 16 || slices.Max(guid) <= 9 || slices.Min(guid) == 0xff {
+		return ""
+	}
+	return hex.EncodeToString(guid)
+}
+
+// parseLAN reads the output of ipmitool lan print.
+func parseLAN(text string) (id cluster.Identity) {
+	for line := range strings.Lines(text) {
+		key, value, _ := strings.Cut(line, ":")
+		switch value = strings.TrimSpace(value); strings.TrimSpace(key) {
+		case "IP Address":
+			if a, err := netip.ParseAddr(value); err == nil && a.IsGlobalUnicast() {
+				id.Address = a.String()
+			}
+		case "MAC Address":
+			if mac, err := net.ParseMAC(value); err == nil && slices.Min(mac) != slices.Max(mac) {
+				id.MAC = mac.String()
+			}
+		}
+	}
+	return id
+}

@@ -1,0 +1,58 @@
+package cluster
+
+import "maps"
+
+// Audit is what one node has found out about the fence devices and its migration paths. No decision depends on it.
+type Audit struct {
+	Host Identity `json:",omitzero"` // as the node reads it in-band
+	// BMCs holds what the BMCs of the next member report over the network, and Tests the real tests that this node
+	// has made. The key of both is the wiring of a fence method; see audit.Method.
+	BMCs    map[string]Identity  `json:",omitempty"`
+	Tests   map[string]FenceTest `json:",omitempty"`
+	Testing bool                 `json:",omitempty"` // the node is making a real test
+	// Paths says why VMs cannot migrate from this node, by the name of the target.
+	Paths map[string]string `json:",omitempty"`
+}
+
+// Equal reports whether two audits are identical.
+func (a Audit) Equal(b Audit) bool {
+	sameResults := maps.Equal(a.BMCs, b.BMCs) && maps.Equal(a.Tests, b.Tests) && maps.Equal(a.Paths, b.Paths)
+	return sameResults && a.Host == b.Host && a.Testing == b.Testing
+}
+
+// Identity tells one machine from another. A field is empty if it cannot be read.
+type Identity struct {
+	MAC     string `json:",omitempty"` // of the BMC
+	Address string `json:",omitempty"` // of the BMC
+	GUID    string `json:",omitempty"` // the system GUID in hexadecimal, in the BMC's byte order
+	UUID    string `json:",omitempty"` // the firmware's system UUID in hexadecimal; only the host can read it
+}
+
+// FenceTest is the result of really fencing a node.
+type FenceTest struct {
+	At      int64  // seconds since the epoch
+	Problem string `json:",omitempty"`
+}
+
+// Defect is something that is known not to work, and that a failover or a reboot would need.
+type Defect struct {
+	Node string     `json:"node"`
+	Kind DefectKind `json:"kind"`
+	Text string     `json:"text"` // a sentence without its full stop; it names the node
+}
+
+// DefectKind classifies a Defect.
+type DefectKind string
+
+// The kinds of defects.
+const (
+	DefectWiring      DefectKind = "wiring" // a fence method switches another machine, or none
+	DefectFenceDevice DefectKind = "fence_device"
+	DefectWatchdog    DefectKind = "watchdog"
+	DefectMigration   DefectKind = "migration"
+)
+
+// NoWatchdog is the text of a DefectWatchdog.
+func NoWatchdog(node string) string {
+	return "fence_watchdog cannot fence " + node + ", because its cmand has no watchdog device"
+}
