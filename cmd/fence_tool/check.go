@@ -23,16 +23,26 @@ fence_check [options]
   -v                 show the result for each device
   --all              run the test from every member
   --json             print one JSON document
+  --prove [NODE...]  power-cycle each unproven node; only while no guest runs
   -h                 print this help
   -V                 print the version
 `
 
-// check implements fence_check. It queries the status of all fence devices and fences no node
+// check implements fence_check. Without --prove, it queries the status of all fence devices and fences no node
 // (docs/dev/rhcs/fencing-quorum.md, "fence_check").
 func (c *command) check(ctx context.Context, args []string) int {
 	l, status, ok := c.parse(args, checkLetters, "", checkUsage, checkLong...)
 	if !ok {
 		return status
+	}
+	if l.long["prove"] {
+		if len(l.long)+len(l.times) > 1 {
+			return c.die("--prove takes no other option")
+		}
+		if err := c.prove(ctx, l.operands); err != nil {
+			return c.die("%s", wire.SystemError(err))
+		}
+		return 0
 	}
 	if len(l.operands) > 0 {
 		return c.die("unknown option %s", l.operands[0])

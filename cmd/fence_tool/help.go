@@ -58,11 +58,12 @@ var nodeHelp = getopt.Help{
 
 var checkHelp = getopt.Help{
 	Name:    "fence_check",
-	Summary: "test all fence devices without fencing any node",
-	Usage:   []string{"[options]"},
+	Summary: "test all fence devices; only --prove fences a node",
+	Usage:   []string{"[options]", "--prove [NODE...]"},
 	Options: []getopt.Item{
 		{"--all", "run the test from every member"},
 		{"--json", "print JSON"},
+		{"--prove", "power-cycle each unproven or named node in turn, and record the result; only while no guest runs"},
 		{"-v", "show the result for each device"},
 		{"-e", "show the arguments and output of failed agents"},
 		{"-f", "run on any node, even without quorum or while fencing is in progress"},

@@ -38,7 +38,7 @@ const (
 	groupLetters = "nvahV"
 )
 
-var checkLong = []string{"all", "json"}
+var checkLong = []string{"all", "json", "prove"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 

@@ -15,7 +15,7 @@ func TestOptionsAreTheSameEverywhere(t *testing.T) {
 	for name, c := range map[string]struct{ usage, want string }{
 		"fence_tool":  {toolUsage, "V h m n q t w"},
 		"fence_node":  {nodeUsage, "S U V e h m v"},
-		"fence_check": {checkUsage, "-all -json V d e f h v"},
+		"fence_check": {checkUsage, "-all -json -prove V d e f h v"},
 		"group_tool":  {groupUsage, "V h n"},
 	} {
 		page := wiretest.File(t, "../../man/"+name+".8")

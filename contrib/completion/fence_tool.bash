@@ -11,7 +11,7 @@ _fence_tool() {
 			offers=$(timeout 2 cman_tool nodes -F name 2>/dev/null)
 			[[ $current == -* ]] && offers='-U -S -m -e -v -h -V' ;;
 		esac ;;
-	fence_check) offers='-d -e -f -v --all --json -h -V' ;;
+	fence_check) offers='-d -e -f -v --all --json --prove -h -V' ;;
 	group_tool) offers='ls dump -n -h -V' ;;
 	*)
 		offers='ls join leave dump -h -V'
