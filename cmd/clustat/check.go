@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"fangnetz/internal/api/wire"
@@ -28,14 +30,18 @@ const maxCheckProblems = 3
 func (c *command) check(ctx context.Context) int {
 	st, err := c.ask()
 	if err != nil {
-		return c.checkResult(checkUnknown, "cannot contact cmand: "+wire.SystemError(err), "")
+		return c.checkResult(severityOf(err), "cannot contact cmand: "+wire.SystemError(err), "")
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	report, err := wire.New("").Protection(ctx)
 	found := checkProblems(st, report)
 	if err != nil {
-		found[checkUnknown] = append(found[checkUnknown], "no protection report: "+wire.SystemError(err))
+		s := checkUnknown // a report can be slow, or fail, while cmand works
+		if _, again := c.ask(); again != nil {
+			s = severityOf(again)
+		}
+		found[s] = append(found[s], "no protection report: "+wire.SystemError(err))
 	}
 	summary, data := checkCounts(st, report, err == nil)
 	for _, s := range []severity{checkCritical, checkWarning, checkUnknown} {
@@ -48,6 +54,15 @@ func (c *command) check(ctx context.Context) int {
 		}
 	}
 	return c.checkResult(checkOK, summary, data)
+}
+
+// severityOf rates a failed request for the status. A cmand that is stopped, hangs or exits is critical.
+func severityOf(err error) severity {
+	refusal, refused := errors.AsType[*wire.Refusal](err)
+	if errors.Is(err, os.ErrPermission) || refused && (refusal.Code == wire.Denied || refusal.Code == wire.TooMany) {
+		return checkUnknown
+	}
+	return checkCritical
 }
 
 // checkResult prints the plugin's line. A vertical bar in the text would begin the performance data.
@@ -98,6 +113,10 @@ func checkProblems(st cluster.Status, report cluster.Protection) map[severity][]
 	for _, r := range report.Risks {
 		add(checkWarning, true, r.String())
 	}
+	for _, d := range report.Defects {
+		add(checkCritical, d.Kind == cluster.DefectWiring, d.Text)
+		add(checkWarning, d.Kind != cluster.DefectWiring, d.Text)
+	}
 	unmanaged := st.RunningUnmanaged()
 	add(checkWarning, len(unmanaged) > 0, "running, but not in cluster.conf: "+cluster.Abbreviate(unmanaged))
 	add(checkWarning, len(report.RunningDisabled) > 0, "disabled, but last seen running; enable or disable: "+cluster.Abbreviate(report.RunningDisabled))
@@ -128,9 +147,15 @@ func checkCounts(st cluster.Status, report cluster.Protection, reported bool) (s
 		unprotected = fmt.Sprint(len(report.Unprotected()) + len(report.RunningDisabled) + unmanaged)
 	}
 	summary = fmt.Sprintf("%d of %d nodes online, %d of %d services started", online, nodes, started, all)
-	if len(report.Pinned) > 0 {
-		summary += "; allowed on one node only: " + cluster.Abbreviate(report.Pinned)
+	note := func(text string, names []string) {
+		if len(names) > 0 {
+			summary += "; " + text + ": " + cluster.Abbreviate(names)
+		}
 	}
+	note("allowed on one node only", report.Pinned)
+	note("fence devices not queried yet", report.FenceUnchecked)
+	note("unproven that fencing hits the right machine", report.FenceUnproven)
+	note("fencing needs a BMC with power", report.FencedOnlyByBMC)
 	return summary, fmt.Sprintf("nodes_online=%d;;;0;%d services_started=%d;;;0;%d incidents=%d;;;0;%[4]d unprotected=%[6]s;;;0;%[7]d",
 		online, nodes, started, all, incidents, unprotected, all+unmanaged)
 }

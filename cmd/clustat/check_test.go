@@ -3,9 +3,12 @@ package main
 import (
 	"context"
 	"errors"
+	"net"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
@@ -48,6 +51,10 @@ func TestCheck(t *testing.T) {
 		{func(c *checked) {
 			c.report.Risks = []cluster.Risk{{Node: "n1", Services: []string{"vm:a"}, Cause: "no room"}}
 		}, 1, "unprotected=1"},
+		{func(c *checked) { c.report.FenceUnproven = []string{"n1"} }, 0, "unproven that fencing hits the right machine: n1 |"},
+		{func(c *checked) { c.report.FencedOnlyByBMC = []string{"n1"} }, 0, "needs a BMC with power: n1 |"},
+		{func(c *checked) { c.report.Defects = []cluster.Defect{{Kind: cluster.DefectWiring, Text: "swapped"}} }, 2, "CRITICAL - swapped"},
+		{func(c *checked) { c.report.Defects = []cluster.Defect{{Kind: cluster.DefectMigration, Text: "closed"}} }, 1, "WARNING - closed"},
 		{guest("x", true), 1, "WARNING - running, but not in cluster.conf: x | nodes_online=2;;;0;2 services_started=1;;;0;2 incidents=0;;;0;2 unprotected=1;;;0;3"},
 		{guest("x", false), 0, "unprotected=0;;;0;2"},
 		{guest("a", true), 0, "unprotected=0;;;0;2"}, // it has just been added to cluster.conf
@@ -73,10 +80,34 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	t.Setenv("CMAND_SOCKET", t.TempDir()+"/none")
-	for _, args := range []string{"--check", "--check -z", "-Q --check", "--check -s web"} {
+	for _, args := range []string{"--check -z", "-Q --check", "--check -s web"} {
 		var out strings.Builder
 		if status := run(strings.Fields("clustat "+args), &out, &out); status != 3 || !regexp.MustCompile(`^CLUSTER UNKNOWN - .*\n$`).MatchString(out.String()) {
 			t.Errorf("%s without cmand: exit status %d, %q", args, status, &out)
 		}
+	}
+}
+
+func TestCheckWithoutCmand(t *testing.T) {
+	socket := t.TempDir() + "/s"
+	t.Setenv("CMAND_SOCKET", socket)
+	wantCritical := func(state string) {
+		var out strings.Builder
+		c := &command{stdout: &out, timeout: 20 * time.Millisecond}
+		if status := c.check(t.Context()); status != 2 || !strings.HasPrefix(out.String(), "CLUSTER CRITICAL - cannot contact cmand") {
+			t.Errorf("cmand is %s: exit status %d, %q", state, status, &out)
+		}
+	}
+	wantCritical("stopped")
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantCritical("hung")
+	l.SetUnlinkOnClose(false)
+	l.Close()
+	wantCritical("killed")
+	if got := severityOf(&net.OpError{Err: syscall.EACCES}); got != checkUnknown {
+		t.Errorf("a denied permission is %v", got)
 	}
 }

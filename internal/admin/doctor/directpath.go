@@ -40,7 +40,7 @@ func directPath(ctx context.Context, h *host, out *notes) error {
 				if errors.Is(err, cluster.ErrExpires) {
 					report = out.warn
 				}
-				report("ls -l /etc/pki/qemu # see https://libvirt.org/kbase/tlscerts.html", "migrations with TLS need valid certificates on this node: %v", err)
+				report("ls -l /etc/pki/qemu # QEMU's user must read ca-cert.pem, server-cert.pem, server-key.pem, client-cert.pem and client-key.pem", "migrations with TLS need valid certificates on this node: %v", err)
 			}
 		}
 		for _, n := range h.peers() {

@@ -12,6 +12,26 @@ var riskRemedies = map[cluster.RiskKind]string{
 	cluster.RiskFencing: "fence_check --all -v",
 }
 
+var defectRemedies = map[cluster.DefectKind]string{
+	cluster.DefectWiring:      "ipmitool lan print # then correct the device with ccs --change, or the cables and run fence_check --prove",
+	cluster.DefectFenceDevice: "fence_check --all -e",
+	cluster.DefectWatchdog:    "modprobe softdog; systemctl restart cmand",
+}
+
+// unproven returns the defects and assumptions of a report. The nodes' own checks cover the migration paths.
+func unproven(report cluster.Protection) (found []cluster.Finding) {
+	for _, d := range report.Defects {
+		if d.Kind != cluster.DefectMigration {
+			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: d.Node, Check: "protection", Text: d.Text, Command: defectRemedies[d.Kind]})
+		}
+	}
+	for _, node := range report.FenceUnproven {
+		found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Node: node, Check: "protection",
+			Text: "it is unproven that this node's fence devices switch this node and no other", Command: "fence_check --prove # fences each node; only while no guest runs"})
+	}
+	return found
+}
+
 // Protection returns findings about services that would not survive a node failure, anti-affinity violations
 // and lack of memory. `ask` fetches cmand's protection report, which lists such services.
 func Protection(ctx context.Context, st cluster.Status, ask func(context.Context) (cluster.Protection, error)) (found []cluster.Finding) {
@@ -28,6 +48,7 @@ func Protection(ctx context.Context, st cluster.Status, ask func(context.Context
 	for _, r := range report.Risks {
 		warn("protection", r.Node, riskRemedies[r.Kind], r.String())
 	}
+	found = append(found, unproven(report)...)
 	const rebalance = "clusvcadm --rebalance --dry-run"
 	for _, v := range st.Violations {
 		warn("anti-affinity", st.NodeName(v.Node, ""), rebalance, v.Describe("this node"))

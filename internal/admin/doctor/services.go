@@ -40,13 +40,17 @@ func (h *Host) starts(name string) bool {
 // runtimeWatchdog matches the setting that makes systemd open the watchdog device (systemd-system.conf(5)).
 var runtimeWatchdog = regexp.MustCompile(`(?m)^\s*RuntimeWatchdogSec\s*=\s*(\S+)`)
 
+// softdogRemedy avoids modules-load.d, which obeys Ubuntu's blacklist.
+const softdogRemedy = `mkdir -p /etc/systemd/system/cmand.service.d; printf '[Service]\nExecStartPre=-/sbin/modprobe softdog\n' >/etc/systemd/system/cmand.service.d/softdog.conf; ` +
+	"systemctl daemon-reload; systemctl restart cmand"
+
 // watchdog checks that cmand can use a watchdog device, which resets this node if its kernel hangs.
 func watchdog(_ context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil // a single node cannot lose quorum
 	}
 	if len(h.glob("/dev/watchdog*")) == 0 {
-		out.advise("modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf", "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
+		out.advise(softdogRemedy, "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
 	}
 	for _, file := range append([]string{"/etc/systemd/system.conf"}, h.glob("/etc/systemd/system.conf.d/*.conf")...) {
 		if m := runtimeWatchdog.FindStringSubmatch(h.read(file)); m != nil && m[1] != "0" && m[1] != "off" {

@@ -104,6 +104,8 @@ func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) 
 			return "its resources are stopped on every node first; then it is started"
 		case s.VM == nil:
 			return "its resources are stopped on every node first; it is not started because autostart is 0"
+		case slices.Contains(st.RunningUnmanaged(), s.Name):
+			return "already runs, and is adopted without a restart"
 		case !s.Autostart:
 			return "not started because autostart is 0; left running if it already runs"
 		case st.KeptRecords[c.Service] != 0:

@@ -285,3 +285,27 @@ func TestSummaryCountsHiddenAttributes(t *testing.T) {
 		t.Errorf("the page is\n%s", page)
 	}
 }
+
+func (f *fake) TryConfig(_ context.Context, text []byte) (a wire.TryAnswer, err error) {
+	if strings.Contains(string(text), "mistyped") {
+		a.Problems = []string{"the BMC rejects the password"}
+	}
+	return a, nil
+}
+
+func TestPushIsTestedFirst(t *testing.T) {
+	l := start(t)
+	b := l.as(t, "configure")
+	_, page := b.get("/configuration/text")
+	text, was := edited(t, page)
+	_, page = b.post("/configuration/text", "token", b.token(), "seen", was, "text", strings.Replace(text, "***2***", "mistyped", 1))
+	for i, accept := range []string{"1", "", "1"} { // only a failure that was shown can be accepted
+		b.post("/configuration/push", "token", b.token(), "seen", seen(t, page), "accept", accept)
+		if result := b.ended(); !strings.Contains(result, "rejects the password") || (l.take() != "") != (i == 2) {
+			t.Fatalf("push %d:\n%s", i, result)
+		}
+		if _, page = b.get("/configuration/review"); strings.Contains(page, "Accept the failed tests") != (i < 2) {
+			t.Fatalf("review after push %d:\n%s", i, page)
+		}
+	}
+}

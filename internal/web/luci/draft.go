@@ -23,6 +23,9 @@ type draft struct {
 	before  []byte   // text of the base version
 	text    []byte   // text with the changes
 	notices []string // notices for the user, such as merge conflicts with a newer version
+	// failures are the tests that the last push has failed. They apply while the review has the ID failedAs.
+	failures []string
+	failedAs string
 }
 
 // changed reports whether there is something to push.
@@ -97,6 +100,7 @@ type review struct {
 	Starts     []consequence // stopped services that any push starts
 	Errors     conf.Faults   // faults that block the push
 	Warnings   conf.Faults
+	Failures   []string // the tests that an earlier push of this draft has failed
 	Notices    []string
 	Seen       string // identifies the reviewed draft, so that request.push can detect a later change
 	text       []byte // the text to push, with its new version number
@@ -121,6 +125,9 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 	r := review{Base: d.base, Next: d.base + 1, Notices: d.notices, Seen: fmt.Sprintf("%d-%x", d.base, digest(d.text))}
 	if !d.changed() {
 		return r, nil
+	}
+	if d.failedAs == r.Seen {
+		r.Failures = d.failures
 	}
 	before, err := conf.Parse("active cluster.conf", d.before)
 	if err != nil {
@@ -195,13 +202,23 @@ func (q *request) push() error {
 		}
 		return q.showReview(r)
 	}
-	one := q.session
+	one, accepted := q.session, len(r.Failures) > 0 && q.PostFormValue("accept") != ""
 	return q.begin(fmt.Sprintf("push configuration %d", r.Next), "/configuration", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		tried, err := c.TryConfig(ctx, r.text)
+		if err != nil {
+			return outcome{}, err
+		}
+		if len(tried.Problems) > 0 && !accepted {
+			one.mu.Lock()
+			defer one.mu.Unlock()
+			one.draft.failures, one.draft.failedAs = tried.Problems, r.Seen
+			return outcome{true, "refused, because the result would not work. Correct your draft, or review it again to accept that.", tried.Problems}, nil
+		}
 		answer, err := c.Update(ctx, "cluster.conf", r.text)
 		if err != nil {
 			return outcome{}, err
 		}
-		end := outcome{text: "active on all nodes", lines: answer.Faults}
+		end := outcome{text: "active on all nodes", lines: slices.Concat(answer.Faults, tried.Problems, tried.Unproven)}
 		for _, n := range answer.Nodes {
 			end.lines = append(end.lines, n.Node+" rejected the configuration: "+n.Problem)
 		}

@@ -95,7 +95,7 @@ func (w workday) listAndProtect() {
 	w.fits("vms")
 
 	w.press(stray + " button")
-	w.sees("main", "left running if it already runs")
+	w.sees("main", "adopted without a restart")
 	w.open("/vms")
 	w.tick("template")
 	w.press(`.tools button[formaction]`)

@@ -29,6 +29,7 @@ import (
 // fake is a cmand that remembers what was done.
 type fake struct {
 	wire.Backend
+	wire.Auditor
 	mu     sync.Mutex
 	status cluster.Status
 	done   []string

@@ -37,6 +37,8 @@ func TestSummary(t *testing.T) {
 		{func(p *picture) { p.Protection.Risks = []cluster.Risk{{Services: []string{"vm:a"}}} }, []string{"At risk if a node fails: a"}},
 		{func(p *picture) { p.Protection = nil }, []string{"protection of the services is unknown"}},
 		{func(p *picture) { p.Protection.FencedOnlyByBMC = []string{name("n1")} }, []string{healthy, "This assumes", "Only a BMC can fence " + name("n1")}},
+		{func(p *picture) { p.Protection.FenceUnproven = []string{"n2"} }, []string{healthy, "fence_check --prove"}},
+		{func(p *picture) { p.Protection.Defects = []cluster.Defect{{Text: "x"}} }, []string{"1 known defect"}},
 		{func(p *picture) { p.Protection.FenceUnchecked = []string{"n2"} }, []string{healthy, "The fence devices of n2 work"}},
 		{func(p *picture) { p.Status.Members[1].Capacity = nil }, []string{"No unmanaged guest runs on n2"}},
 		{func(p *picture) { p.Status.Members[1].Online = false }, []string{"1 of 2 nodes online"}},
