@@ -142,7 +142,7 @@ func (c *command) restore(ctx context.Context, file string) error {
 		files[backup.RecordFile(service)] = record
 	}
 	nodes := nodesOf(string(conf.Portable(b.Config)))
-	hosts, err := c.restorable(ctx, nodes, string(b.Config))
+	hosts, err := c.restorableWithKeys(ctx, nodes, string(b.Config))
 	if err != nil {
 		return err
 	}

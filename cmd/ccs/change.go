@@ -116,6 +116,23 @@ func (c *command) load(ctx context.Context) (*etree.Element, error) {
 	return c.understand(ctx, text)
 }
 
+// loadCluster is load for the actions that address all nodes. They would do nothing for the skeleton configuration.
+func (c *command) loadCluster(ctx context.Context) (*etree.Element, error) {
+	text, err := c.text(ctx)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("%s has no %s; name a node with -h, or create a cluster with --setup", c.hostName(), defaultFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	root, err := c.understand(ctx, text)
+	onlyFile := c.q.has("sync") && c.q.has("file") && !c.q.has("host")
+	if err == nil && len(nodeNames(root)) == 0 && !onlyFile { // no error, because scripts build a cluster step by step
+		c.warn("the configuration lists no node")
+	}
+	return root, err
+}
+
 // text returns the content of the file given with -f, or else of the host's cluster.conf. It returns
 // os.ErrNotExist if the host has no cluster.conf.
 func (c *command) text(ctx context.Context) (string, error) {

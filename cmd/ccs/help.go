@@ -16,11 +16,13 @@ const additions = `
 The text above is the RHCS usage message. Fangnetz does not use ricci. It adds:
 
       --setup <cluster> <node>=<bmc>...
-                               Check the hosts, and create and start a cluster
+                               Install SSH keys, check the hosts and their BMCs,
+                               and create and start a cluster
       --joinnode <node>=<bmc>  Check a host, and add it to the running cluster
       --change <object> <name>=<value>...
                                Change attributes of a VM, node, fence device or
-                               rm, and keep the others
+                               rm, and keep the others; -i accepts a fence device
+                               or migration path that fails its test
       --setwitness [<path>|none]
                                Give a running pair a witness, or move it
       --bmc-user <user>, --password-file <file>, --dry-run

@@ -37,6 +37,12 @@ func (c *command) noteIgnored() {
 	if c.q.has("password") {
 		c.hint("Ignored -p: ccs logs in with SSH keys.")
 	}
+	for _, kind := range []string{"vm", "service"} {
+		given := c.q.asked["add"+kind]
+		if name, prefixed := strings.CutPrefix(given, kind+":"); prefixed {
+			c.hint("--add%s takes a name without %[1]s:, so this adds %[1]s:%[2]s. To correct that, run ccs --rm%[1]s %[2]s, and then ccs --add%[1]s %[3]s.", kind, given, name)
+		}
+	}
 	if len(asked) > 0 {
 		c.noteIgnoredOptions(asked)
 	}

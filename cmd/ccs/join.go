@@ -116,7 +116,9 @@ func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*pr
 	}
 	p := c.beginPreflight(ctx, append(members, n.Name))
 	next, err := withNode(l, n)
+	p.joiner, p.joined = n.Name, l.text
 	if err == nil && next != nil {
+		p.joined = next
 		_, err = l.dryRun(ctx, next)
 	}
 	if err != nil {

@@ -105,7 +105,7 @@ func (c *command) allNodes(ctx context.Context) ([]string, error) {
 		return names, nil
 	}
 	// No nodes were found. Load the file to get an error that says what is wrong with it.
-	_, err := c.load(ctx)
+	_, err := c.loadCluster(ctx)
 	return nil, err
 }
 

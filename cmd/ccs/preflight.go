@@ -15,7 +15,8 @@ import (
 	"time"
 
 	"fangnetz/internal/admin/setup"
-	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -41,11 +42,24 @@ type preflight struct {
 	names    []string              // of all nodes
 	hosts    map[string]*shellHost // the reachable ones
 	problems []string
+	doubts   []string // problems that -i accepts
 	warnings []string
+	bmcs     []answeredBMC
+	unproven []string // the nodes whose BMC may belong to another machine
+	enrolled bool     // SSH keys have been installed
+	// For --joinnode, joiner is the new node, and joined the cluster.conf that lists it.
+	joiner string
+	joined []byte
 }
 
 func (p *preflight) add(node, format string, args ...any) {
 	p.problems = append(p.problems, node+": "+fmt.Sprintf(format, args...))
+}
+
+func (p *preflight) addAll(node string, problems []string) {
+	for _, text := range problems {
+		p.add(node, "%s", text)
+	}
 }
 
 // reached returns the names of the reachable nodes.
@@ -58,7 +72,11 @@ func (p *preflight) verdict() error {
 	if len(p.problems) == 0 {
 		return nil
 	}
-	return errors.New("nothing was changed:\n  " + strings.Join(p.problems, "\n  "))
+	head := "nothing was changed"
+	if p.enrolled {
+		head += ", apart from SSH keys"
+	}
+	return errors.New(head + ":\n  " + strings.Join(once(p.problems), "\n  "))
 }
 
 // beginPreflight connects to the nodes.
@@ -72,6 +90,14 @@ func (c *command) beginPreflight(ctx context.Context, names []string) *preflight
 		return reached{h, err}
 	})
 	for i, name := range p.names {
+		if f := &found[i]; ssh.LacksKeys(f.err) && !c.enrolls() {
+			f.err = errors.New(setup.MissingKeys)
+		} else if ssh.LacksKeys(f.err) {
+			p.enrolled = true
+			if f.err = c.enroll(ctx, name); f.err == nil {
+				f.host, f.err = c.host(ctx, name)
+			}
+		}
 		if h, ok := found[i].host.(*shellHost); ok && found[i].err == nil {
 			c.hosts[name], p.hosts[name] = found[i], h
 		} else {
@@ -102,26 +128,35 @@ func (p *preflight) inspect(ctx context.Context, name, keyFile string) (found pr
 
 // examine has the hosts check their programs, names and logins. It returns the address that each host has found for
 // itself.
-func (p *preflight) examine(ctx context.Context) map[string]netip.Addr {
+func (p *preflight) examine(ctx context.Context, logins bool) map[string]netip.Addr {
 	names, own := p.reached(), map[string]netip.Addr{}
 	answers := wait.Map(names, len(names), func(name string) setup.Answer {
-		return ask(ctx, p.hosts[name], setup.Question{Nodes: p.names, Login: without(names, name)})
+		q := setup.Question{Self: name, Nodes: p.names}
+		if logins {
+			q.Login = without(names, name)
+		}
+		return ask(ctx, p.hosts[name], q)
 	})
+	identities := map[string]cluster.Identity{}
+	var mixed []string // as one host sees it; the others would repeat that
 	for i, a := range answers {
+		if identities[names[i]] = a.Host; mixed == nil {
+			mixed = a.Mixed
+		}
 		if address, found := a.Addresses[names[i]]; found {
 			own[names[i]] = address
 		}
 	}
 	for i, a := range answers {
-		for _, text := range a.Problems {
-			p.add(names[i], "%s", text)
-		}
+		p.addAll(names[i], a.Problems)
 		for _, name := range names {
 			if seen := a.Addresses[name]; seen.IsValid() && own[name].IsValid() && seen != own[name] {
 				p.add(names[i], "%s resolves to %s here, but to %s on that node; correct /etc/hosts", name, seen, own[name])
 			}
 		}
 	}
+	p.doubts = append(p.doubts, mixed...)
+	p.checkOwners(identities)
 	return own
 }
 
@@ -149,9 +184,7 @@ func (p *preflight) checkPort(ctx context.Context, addresses map[string]netip.Ad
 		return ask(ctx, p.hosts[name], setup.Question{Exchange: &e})
 	})
 	for i, a := range answers {
-		for _, text := range a.Problems {
-			p.add(names[i], "%s", text)
-		}
+		p.addAll(names[i], a.Problems)
 		for _, other := range a.Unreachable {
 			if sender := slices.Index(names, other); sender >= 0 && len(answers[sender].Problems) == 0 {
 				p.add(names[i], "no packet from %s arrives on UDP port %d; open that port", other, port)
@@ -162,8 +195,26 @@ func (p *preflight) checkPort(ctx context.Context, addresses map[string]netip.Ad
 
 // finishPreflight checks the hosts and their network, prints the warnings, and returns all problems.
 func (c *command) finishPreflight(ctx context.Context, p *preflight, port int, listeners []string) error {
-	p.checkPort(ctx, p.examine(ctx), port, listeners)
+	// A host that is already refused, for example as a node of another cluster, gets no access to the others.
+	keysPending := c.enrolls() && len(p.problems) > 0
+	if c.enrolls() && !keysPending {
+		c.exchangeKeys(ctx, p)
+	}
+	p.checkPort(ctx, p.examine(ctx, !keysPending), port, listeners)
 	p.compareClocks(ctx)
+	if p.joiner != "" && len(p.problems) == 0 {
+		p.checkRoutes(ctx, p.joined, p.joiner)
+	}
+	for _, text := range p.doubts {
+		if err := c.refuseWarnings([]string{text}); err != nil {
+			p.problems = append(p.problems, err.Error())
+		} else {
+			c.warn("%s", text)
+		}
+	}
+	if len(p.unproven) > 0 && len(p.problems) == 0 && len(p.names) > 1 {
+		c.warn("cannot tell by in-band IPMI whether the BMC address is right for %s; while no guest runs, fence_check --prove tests that by fencing each node", strings.Join(p.unproven, ", "))
+	}
 	for _, text := range p.warnings {
 		c.warn("%s", text)
 	}
@@ -208,56 +259,4 @@ func (p *preflight) compareClocks(ctx context.Context) {
 			p.add(name, "its clock differs by %v from that of %s; enable NTP on all nodes", skew.Round(time.Second), first)
 		}
 	}
-}
-
-// checkBMCs queries each BMC from up to two other nodes, and sets the cipher suite that it accepts.
-func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
-	for i, texts := range wait.Map(nodes, 8, func(n *setup.Node) (texts []string) {
-		at := slices.Index(p.names, n.Name)
-		others := slices.DeleteFunc(slices.Concat(p.names[at+1:], p.names[:at]), func(name string) bool { return p.hosts[name] == nil })
-		if len(others) == 0 && p.hosts[n.Name] != nil {
-			others = []string{n.Name}
-		}
-		for j, a := range wait.Map(others[:min(2, len(others))], 2, func(from string) bmcAnswer { return queryBMC(ctx, p.hosts[from], *n) }) {
-			if a.problem != "" {
-				texts = append(texts, fmt.Sprintf("its BMC %s, asked from %s, %s", n.BMC(), others[j], a.problem))
-			} else {
-				n.Cipher = a.cipher
-			}
-		}
-		return texts
-	}) {
-		for _, text := range texts {
-			p.add(nodes[i].Name, "%s", text)
-		}
-	}
-}
-
-// statusScript runs the fence agent, whose parameters come on standard input, and prints its exit status last.
-const statusScript = adminPath + setup.Agent + " 2>&1; printf '\\n%s' $?"
-
-// bmcAnswer is the cipher suite that a BMC accepts, or else a problem.
-type bmcAnswer struct{ cipher, problem string }
-
-func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
-	var cause string
-	for _, n.Cipher = range setup.Ciphers {
-		input := "action=status\n"
-		for _, a := range n.Device() {
-			input += a.Key + "=" + a.Value + "\n"
-		}
-		out, err := h.script(ctx, statusScript, input)
-		lines := strings.FieldsFunc(proc.Plain(out), func(r rune) bool { return r == '\n' })
-		switch {
-		case err != nil || len(lines) == 0:
-			cause = fmt.Sprint(err)
-		case lines[len(lines)-1] == "0":
-			return bmcAnswer{cipher: n.Cipher}
-		case lines[len(lines)-1] == "2":
-			return bmcAnswer{problem: "reports that the power is off; check that it belongs to this host"}
-		default:
-			cause = strings.ReplaceAll(lines[max(0, len(lines)-2)], n.Password, "***")
-		}
-	}
-	return bmcAnswer{problem: fmt.Sprintf("does not accept the login: %s; check its address, user and password, and that IPMI over LAN is on", strings.TrimSpace(cause))}
 }

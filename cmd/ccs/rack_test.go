@@ -30,6 +30,7 @@ const bmcPassword = "pa$$ w0rd"
 // rack has the hosts n1 to n3 as directories (see directoryNodes), with their BMCs and one cmand for all of them.
 type rack struct {
 	wire.Backend
+	wire.Auditor
 	t        *testing.T
 	terminal bool
 	// before is called before each step that changes a host, and may fail it.
@@ -37,6 +38,8 @@ type rack struct {
 	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port, join, softdog and release.
 	faults     []string
 	objections []string
+	tried      wire.TryAnswer
+	guids      map[string]string // of hosts and BMCs, by name
 	services   []cluster.Service
 	share      string // a directory that all hosts mount; empty if there is none
 
@@ -178,8 +181,10 @@ func (r *rack) examine(name, question string) (string, error) {
 	if err := json.Unmarshal([]byte(question), &q); err != nil {
 		return "", err
 	}
-	a := setup.Answer{Addresses: map[string]netip.Addr{}}
+	a := setup.Answer{Addresses: map[string]netip.Addr{}, Host: cluster.Identity{GUID: r.guids[name]}}
 	switch {
+	case q.BMC != nil:
+		a.BMC.GUID = r.guids[q.BMC.Address]
 	case q.Watchdog:
 		r.mu.Lock()
 		a = setup.Answer{Loaded: r.has("softdog", name), Armed: !r.has("softdog", name)}
@@ -286,4 +291,10 @@ func (r *rack) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnsw
 		return wire.UpdateAnswer{Problem: err.Error()}, nil
 	}
 	return wire.UpdateAnswer{}, nil
+}
+
+func (r *rack) TryConfig(context.Context, []byte) (wire.TryAnswer, error) { return r.tried, nil }
+
+func (r *rack) CheckFenceDevices(context.Context, wire.FenceDeviceCheck) (wire.FenceDeviceCheckAnswer, error) {
+	return wire.FenceDeviceCheckAnswer{}, nil
 }

@@ -140,6 +140,8 @@ func (c *command) connect(ctx context.Context, name string) (host, error) {
 // unreachable is the error for a failed SSH connection.
 type unreachable struct{ error }
 
+func (u *unreachable) Unwrap() error { return u.error }
+
 // isHere reports whether name refers to the local host. It accepts localhost, the host name, a local
 // address, and any name that resolves to a local address, such as the clusternode name.
 func isHere(ctx context.Context, name string) bool {

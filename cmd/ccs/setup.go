@@ -192,7 +192,11 @@ func (c *command) startNodes(ctx context.Context, p *preflight, names []string, 
 	})...); err != nil {
 		return err
 	}
-	return awaitMembers(ctx, names, observer)
+	err := awaitMembers(ctx, names, observer)
+	if err == nil && len(p.names) > 1 {
+		auditNewNodes(ctx, observer)
+	}
+	return err
 }
 
 // awaitMembers waits until `observer` sees nodes as members of a quorum.

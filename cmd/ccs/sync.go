@@ -43,7 +43,7 @@ func (c *command) sync(ctx context.Context, _ string) error {
 		return err
 	}
 	defer unlock()
-	root, err := c.load(ctx)
+	root, err := c.loadCluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		}
 		faults = h.validate(ctx, text)
 		effects := slices.DeleteFunc(c.effectsOn(ctx, h, text), func(line string) bool {
-			return slices.ContainsFunc(faults, func(warning conf.Fault) bool { return warning.Message == line })
+			return slices.ContainsFunc(faults, func(f conf.Fault) bool { return f.Severity == conf.Warning && f.Message == line })
 		})
 		members, err := h.push(ctx, text)
 		if errors.Is(err, errDown) {
@@ -199,7 +199,7 @@ func (c *command) deliver(ctx context.Context, source string, nodes, members []s
 // checkconf compares the file, or the host's cluster.conf, with the cluster.conf of every node.
 // Whitespace is significant, except for tabs.
 func (c *command) checkconf(ctx context.Context, _ string) error {
-	root, err := c.load(ctx)
+	root, err := c.loadCluster(ctx)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -30,7 +31,7 @@ func (c *command) changeObject(ctx context.Context, object string) error {
 		var l *live
 		if l, err = c.openLive(ctx); err == nil {
 			var changed bool
-			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) }, c.refuseWarnings)
+			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) }, c.judgeChange)
 			c.printIf(err == nil && !changed, "No change.")
 		}
 	}
@@ -45,6 +46,9 @@ func (c *command) newValues(object string) (values []conf.Attr, err error) {
 		key, value, ok := strings.Cut(word, "=")
 		if !ok { // the word may be a password
 			return nil, fmt.Errorf("operand %d is not of the form NAME=VALUE", i+1)
+		}
+		if value != "" && (key == "password" || key == "passwd") { // release 0.5 accepted it
+			c.warn("other users can read the %s on this command line; use --password-file", key)
 		}
 		values = append(values, conf.Attr{Key: key, Value: value})
 	}
@@ -109,6 +113,24 @@ func (c *command) refuseWarnings(warnings []string) error {
 	return fmt.Errorf("%s; correct that, or add -i to accept it", strings.Join(warnings, "; "))
 }
 
+// judge gets an update and the warnings that it adds. It returns the warnings to print, or why the update is refused.
+type judge func(ctx context.Context, l *live, next []byte, warnings []string) ([]string, error)
+
+// judgeChange has the members test the fence devices and migration paths that change.
+func (c *command) judgeChange(ctx context.Context, l *live, next []byte, warnings []string) ([]string, error) {
+	if err := c.refuseWarnings(warnings); err != nil {
+		return nil, err
+	}
+	tried, err := l.client.TryConfig(ctx, next)
+	if err != nil {
+		tried.Problems = []string{"cannot test the change: " + wire.SystemError(err)}
+	}
+	if len(tried.Problems) > 0 && !c.q.has("ignore") {
+		return nil, fmt.Errorf("the result would not work; correct that, or add -i to accept it:\n  %s", strings.Join(tried.Problems, "\n  "))
+	}
+	return slices.Concat(warnings, tried.Problems, tried.Unproven), nil
+}
+
 func warningsOf(doc *conf.Document) (list []string) {
 	for _, f := range doc.Check() {
 		if f.Severity == conf.Warning {
@@ -150,8 +172,8 @@ const maxAttempts = 20
 
 // update activates an edit of the active configuration, prints its effects, and returns the cluster with the new
 // configuration. `edit` returns nil if there is nothing to change. It runs again if another update comes first.
-// `judge`, if not nil, can refuse the edit for its new warnings.
-func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error), judge func([]string) error) (_ *live, changed bool, err error) {
+// `judge`, if not nil, can refuse the edit.
+func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error), judge judge) (_ *live, changed bool, err error) {
 	for attempt := 1; ; attempt++ {
 		next, err := edit(l)
 		if err != nil || next == nil {
@@ -159,7 +181,7 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 		}
 		warnings, err := l.dryRun(ctx, next)
 		if err == nil && judge != nil {
-			err = judge(warnings)
+			warnings, err = judge(ctx, l, next, warnings)
 		}
 		warnings = append(warnings, l.replacedEdit(ctx)...)
 		if err == nil && !c.q.has("dry-run") {
@@ -221,6 +243,8 @@ func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []
 	switch {
 	case err != nil:
 		return l, err
+	case c.q.has("dry-run") && c.q.has("ignore") && c.warned:
+		c.println("Nothing was changed.")
 	case c.q.has("dry-run"):
 		c.println("All checks have passed. Nothing was changed.")
 	default:

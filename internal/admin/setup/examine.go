@@ -2,21 +2,29 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"fangnetz/internal/admin/witness"
+	"fangnetz/internal/host/audit"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
 )
 
 // Question asks a host to check itself.
 type Question struct {
+	Self  string   `json:",omitempty"` // the name of the host
 	Nodes []string // the names to resolve
 	Login []string // the nodes to log in to
 	// Exchange replaces all other checks. Slow lookups would make the hosts miss each other's packets.
@@ -24,6 +32,11 @@ type Question struct {
 	// Witness and Watchdog also replace the checks. Unlike them, they can change the host.
 	Witness  *witness.Request `json:",omitempty"`
 	Watchdog bool             `json:",omitempty"` // load softdog if the host has no watchdog device
+	// OfferKeys asks for the SSH keys that the logins to Login lack. Trust has host keys for known_hosts, by node.
+	OfferKeys bool              `json:",omitempty"`
+	Trust     map[string]string `json:",omitempty"`
+	// BMC asks only for the identity of a BMC.
+	BMC *Node `json:",omitempty"`
 }
 
 // Answer is what a host has found.
@@ -35,6 +48,12 @@ type Answer struct {
 	Witness *witness.Reply `json:",omitempty"`
 	Loaded  bool           `json:",omitempty"` // softdog has been loaded
 	Armed   bool           `json:",omitempty"` // cmand uses the watchdog device
+
+	Keys      Keys             `json:",omitzero"`
+	Mixed     []string         `json:",omitempty"` // describes the nodes that are in another network
+	Host      cluster.Identity `json:",omitzero"`
+	BMC       cluster.Identity `json:",omitzero"`
+	Diagnosis string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
 }
 
 const (
@@ -52,18 +71,44 @@ func Examine(ctx context.Context, q Question) Answer {
 		return Answer{Witness: new(witness.Host{}.Do(ctx, *q.Witness))}
 	case q.Watchdog:
 		return loadWatchdog(ctx, "")
+	case q.OfferKeys:
+		return offerKeys(ctx, q.Login)
+	case q.Trust != nil:
+		return trust(ctx, q.Trust)
+	case q.BMC != nil:
+		id, err := (&fence.Fencer{}).BMCIdentity(ctx, conf.FenceDevice{Agent: Agent, Attrs: q.BMC.Device()})
+		if err != nil && !errors.Is(err, fence.ErrCipher) {
+			return Answer{Diagnosis: err.Error()}
+		}
+		return Answer{BMC: id}
 	}
 	a := Answer{Addresses: map[string]netip.Addr{}}
+	identity := make(chan cluster.Identity)
+	go func() { identity <- (&fence.Fencer{}).HostIdentity(ctx) }()
 	for _, program := range []string{"cmand", "corosync", "virsh", Agent, "ipmitool"} {
 		if _, err := exec.LookPath(program); err != nil {
 			a.Problems = append(a.Problems, program+" is not installed")
 		}
 	}
 	a.resolve(ctx, q.Nodes)
-	logins := wait.Map(q.Login, len(q.Login), func(name string) string { return login(ctx, name) })
-	a.Problems = append(a.Problems, slices.DeleteFunc(logins, func(text string) bool { return text == "" })...)
+	a.Mixed = audit.MixedNetworks(ctx, q.Self, slices.Sorted(maps.Keys(a.Addresses)))
+	var keyless []string
+	for i, err := range wait.Map(q.Login, len(q.Login), func(name string) error { return dial(ctx, name) }) {
+		if name := q.Login[i]; ssh.LacksKeys(err) {
+			keyless = append(keyless, name)
+		} else if err != nil {
+			a.Problems = append(a.Problems, fmt.Sprintf("cannot log in to %s: %v; try %s", name, err, readiness.LoginRemedy(name, err)))
+		}
+	}
+	if len(keyless) > 0 {
+		a.Problems = append(a.Problems, "cannot log in to "+strings.Join(keyless, ", ")+": "+MissingKeys)
+	}
+	a.Host = <-identity
 	return a
 }
+
+// MissingKeys describes an error for which ssh.LacksKeys is true.
+const MissingKeys = "an SSH key is missing or refused; use ssh-copy-id, or let --setup or --joinnode install it, on a terminal and without --dry-run"
 
 // resolve looks all nodes up. It omits those whose addresses cannot carry cluster traffic.
 func (a *Answer) resolve(ctx context.Context, names []string) {
@@ -90,13 +135,12 @@ func (a *Answer) resolve(ctx context.Context, names []string) {
 	}
 }
 
-func login(ctx context.Context, name string) string {
+func dial(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, AnswerTime/2)
 	defer cancel()
 	conn, err := (&ssh.Dialer{}).Dial(ctx, ssh.Destination{Host: name})
-	if err != nil {
-		return fmt.Sprintf("cannot log in to %s: %v; try %s", name, err, readiness.LoginRemedy(name, err))
+	if err == nil {
+		conn.Close()
 	}
-	conn.Close()
-	return ""
+	return err
 }

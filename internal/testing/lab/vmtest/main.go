@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/testing/lab"
 	"fangnetz/internal/testing/lab/transcript"
 )
@@ -250,19 +251,20 @@ func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 	return on(ctx, r.lab.Host(s.Where), s.Command)
 }
 
-// setUp runs ccs --setup on a terminal, and types the BMCs' password at the first prompt and Enter at the others.
+// setUp runs ccs --setup on a terminal, and types the BMCs' password at the first prompt and Enter at the others. The
+// hosts refuse root's password, so the administrator's agent is forwarded.
 func (r *reader) setUp(ctx context.Context, h *lab.Host, command string) (string, error) {
 	if !r.containers && !lab.KVM() {
 		if err := r.alignClocks(ctx); err != nil {
 			return "", err
 		}
 	}
-	keys := lab.PowerPassword + strings.Repeat(`\n`, strings.Count(command, "="))
-	command = fmt.Sprintf("printf '%s' | script --quiet --return --echo never --command '%s' /dev/null", keys, command)
+	command = lab.OnTerminal(command, "Enter repeats", "", "on the BMC", lab.PowerPassword, "continue connecting", "yes")
 	if !lab.KVM() {
 		command += " && ccs --change totem " + idleToken + " >/dev/null"
 	}
-	return on(ctx, h, command)
+	login := fmt.Sprintf(`eval "$(ssh-agent -s)" >/dev/null; trap 'kill $SSH_AGENT_PID' EXIT; ssh-add -q %s/key; ssh -A -S none %s `, lab.ImageDir(r.debian), h.Name)
+	return r.typed(ctx, transcript.Step{Where: "you", Command: login + ssh.Quote(command)})
 }
 
 // alignClocks stands in for NTP. The slow clocks of emulated hosts differ by the time that their boots took.

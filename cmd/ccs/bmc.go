@@ -1,0 +1,100 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/audit"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/sys/wait"
+)
+
+// checkBMCs queries each BMC from up to two other nodes, and sets the cipher suite that it accepts.
+func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
+	for i, a := range wait.Map(nodes, 8, func(n *setup.Node) (a bmcAnswer) {
+		at := slices.Index(p.names, n.Name)
+		others := slices.DeleteFunc(slices.Concat(p.names[at+1:], p.names[:at]), func(name string) bool { return p.hosts[name] == nil })
+		if len(others) == 0 && p.hosts[n.Name] != nil {
+			others = []string{n.Name}
+		}
+		for _, from := range others[:min(2, len(others))] { // repeating a wrong password could lock the account
+			if a = queryBMC(ctx, p.hosts[from], *n); a.problem != "" {
+				return bmcAnswer{problem: fmt.Sprintf("its BMC %s, asked from %s, %s", n.BMC(), from, a.problem)}
+			}
+		}
+		return a
+	}) {
+		if n := nodes[i]; a.problem != "" {
+			p.add(n.Name, "%s", a.problem)
+		} else if a.cipher != "" {
+			n.Cipher, p.bmcs = a.cipher, append(p.bmcs, answeredBMC{*n, a.identity})
+		}
+	}
+}
+
+// answeredBMC is a BMC that has accepted the login.
+type answeredBMC struct {
+	setup.Node
+	identity cluster.Identity
+}
+
+// checkOwners compares the BMCs with what the hosts have read in-band.
+func (p *preflight) checkOwners(hosts map[string]cluster.Identity) {
+	for _, b := range p.bmcs {
+		switch o := audit.Owner(b.Name, b.identity, hosts); {
+		case o.Owner != "":
+			p.add(b.Name, "its BMC %s %s; correct the address", b.BMC(), o.Problem())
+		case o.Foreign:
+			p.doubts = append(p.doubts, fmt.Sprintf("%s: its BMC %s %s", b.Name, b.BMC(), o.Problem()))
+		case !o.Proven:
+			p.unproven = append(p.unproven, b.Name)
+		}
+	}
+}
+
+// statusScript runs the fence agent, whose parameters come on standard input, and prints its exit status last.
+const statusScript = adminPath + setup.Agent + " 2>&1; printf '\\n%s' $?"
+
+// bmcAnswer is the cipher suite that a BMC accepts and its identity, or else a problem.
+type bmcAnswer struct {
+	cipher, problem string
+	identity        cluster.Identity
+}
+
+func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
+	var diagnosis, output string
+	for _, n.Cipher = range setup.Ciphers {
+		input := "action=status\n"
+		for _, a := range n.Device() {
+			input += a.Key + "=" + a.Value + "\n"
+		}
+		out, err := h.script(ctx, statusScript, input)
+		direct := ask(ctx, h, setup.Question{BMC: &n})
+		last := strings.LastIndexByte(out, '\n') + 1
+		switch {
+		case err != nil:
+			output = err.Error()
+		case out[last:] == "0":
+			return bmcAnswer{cipher: n.Cipher, identity: direct.BMC}
+		case out[last:] == "2":
+			return bmcAnswer{problem: "reports that the power is off; check that it belongs to this host"}
+		default:
+			output = cluster.FenceCause(strings.ReplaceAll(proc.Plain(out[:last]), n.Password, "***"))
+		}
+		diagnosis = cmp.Or(diagnosis, direct.Diagnosis)
+	}
+	return bmcAnswer{problem: "does not accept the login: " + cmp.Or(diagnosis, output+"; check its address, user and password, and that IPMI over LAN is on")}
+}
+
+// auditNewNodes has the cluster query its fence devices, so that the first protection report is complete.
+func auditNewNodes(ctx context.Context, member *shellHost) {
+	ctx, cancel := context.WithTimeout(ctx, fileTime)
+	defer cancel()
+	_, _ = member.client.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: true, Sample: true}) // cmand also does that by itself
+}
