@@ -1,0 +1,230 @@
+package lab
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"fangnetz/internal/testing/prereq"
+)
+
+// addInBandIPMI makes ipmitool without a host address reach the host's own BMC.
+func addInBandIPMI(t *testing.T, hosts ...*Host) {
+	for _, h := range hosts {
+		must(t, h.WriteFile("/usr/local/bin/ipmitool", fmt.Sprintf(`#!/bin/sh
+case " $* " in *" -H "*) ;; *) set -- -I lanplus -C 3 -H %s -U %s -P %s "$@" ;; esac
+exec /usr/bin/ipmitool "$@"
+`, h.PowerAddress(), PowerUser, PowerPassword), 0o755))
+	}
+}
+
+const setUpOnLUN = "ccs --setup alpha --witness /dev/mapper/witness"
+
+// blankHosts returns hosts that share a LUN for the witness, and start cmand at later boots.
+func blankHosts(t *testing.T, n int) *story {
+	s := &story{Lab: rack(t, n, programs(t)...), watches: map[string]*Watch{}}
+	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
+	_, err := s.AddVolume(t.Context(), "witness", 8<<20)
+	must(t, err)
+	must(t, s.PowerOn(t.Context()))
+	s.prepareSetup(t)
+	for _, h := range s.Hosts {
+		must(t, h.Enable(true))
+	}
+	return s
+}
+
+// awaitCheck waits until clustat --check matches a regular expression.
+func awaitCheck(t *testing.T, h *Host, pattern string) {
+	t.Helper()
+	eventually(t, 2*time.Minute, "clustat --check prints "+pattern, func() string {
+		if out, err := h.Run(t.Context(), "clustat", "--check"); !regexp.MustCompile(pattern).MatchString(out.Stdout) {
+			return fmt.Sprint(out.Stdout, err)
+		}
+		return ""
+	})
+}
+
+const allProven = `OK - .* started \|`
+
+func swapBMCs(a, b *Host, line string) string {
+	return strings.NewReplacer(a.PowerAddress(), b.PowerAddress(), b.PowerAddress(), a.PowerAddress()).Replace(line)
+}
+
+func (s *story) wantUndisturbed(t *testing.T, since time.Time) {
+	seen, err := s.watches["vm1"].Seen()
+	must(t, err)
+	checkOneRun(t, seen)
+	s.notFenced(t, since)
+}
+
+// TestFencingSlips makes the mistakes with which a cluster cannot fence. Each is refused, or shown once it is forced.
+func TestFencingSlips(t *testing.T) {
+	prereq.Long(t)
+	s, began := blankHosts(t, 3), time.Now()
+	host1, host2, host3 := s.host1, s.host2, s.Hosts[2]
+	addInBandIPMI(t, host1, host2)
+	setup, owner := setUpOnLUN+withBMCs(host1, host2), "belongs to "+host1.ClusterName()
+	wantOutput(t, host1, swapBMCs(host1, host2, setup), "nothing was changed", owner)
+	wantOutput(t, host1, "echo wrong | "+setup+" --password-file -", "the BMC rejects the password")
+	wantOutput(t, host1, strings.Replace(setup, host2.ClusterName(), "host2", 1)+" --dry-run", "use the names of one network")
+	wantOutput(t, host1, setup+"; clustat --check", "Cluster alpha is running", "0 services started |")
+	must(t, host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
+	s.watches["vm1"] = s.Watch("vm1")
+	run(t, host1, "virsh", "start", "vm1")
+	awaitCheck(t, host1, "not in cluster.conf: vm1")
+	wantOutput(t, host1, OnTerminal("ccs --addvm vm1 --activate"), "adopted without a restart")
+	eventually(t, vmDeadline, "vm1 counts", counts(t, s.ownerOf(t, "vm:vm1"), "vm1"))
+	wantOutput(t, host1, "fence_check --prove "+host2.ClusterName(), "nothing was fenced: vm:vm1 is not disabled")
+
+	const wrongPassword = "echo wrong | ccs --change bmc2 --password-file -"
+	wantOutput(t, host2, wrongPassword, "add -i", "the BMC rejects the password")
+	wantOutput(t, host2, wrongPassword+" -i", "Activated")
+	awaitCheck(t, host2, "WARNING - a fence device of host2")
+	wantOutput(t, host2, "ccs --change bmc2 --password-file /root/password", "Activated")
+	awaitCheck(t, host2, allProven)
+
+	const move = "ccs --change bmc2 ip="
+	wantOutput(t, host1, move+nobody, "add -i", "opens no session")
+	wantOutput(t, host1, move+host3.PowerAddress()+" & "+move+host1.PowerAddress()+"; wait", "belongs to another machine", "the same address")
+	wantOutput(t, host1, move+host1.PowerAddress()+" -i", owner, "Activated")
+	awaitCheck(t, host2, "CRITICAL - .*"+owner)
+	wantOutput(t, host2, "cmand doctor", owner)
+	run(t, host1, "systemctl", "restart", "cmand.service")
+	awaitService(t, vmDeadline, "vm:vm1", "started "+host1.ClusterName(), host1)
+	wantOutput(t, host1, "sleep 5; clustat --check", owner)
+
+	for _, h := range s.Hosts {
+		run(t, h, "nft", "add table ip bmc; add chain ip bmc out { type nat hook output priority -100; }; add rule ip bmc out ip daddr 192.168.10.222 dnat to "+host2.PowerAddress())
+	}
+	wantOutput(t, host1, move+"192.168.10.222", "Activated")
+	awaitCheck(t, host2, allProven)
+
+	join := "ccs --joinnode" + withBMCs(host3)
+	wantOutput(t, host1, strings.Replace(join, host3.ClusterName(), "host3", 1), "nothing was changed", "use the names of one network")
+	must(t, host3.WriteFile("/usr/sbin/modprobe", "#!/bin/sh\nexit 1\n", 0o755))
+	wantOutput(t, host1, join, "fence_check --prove", "has joined")
+	awaitCheck(t, host1, "WARNING - fence_watchdog cannot fence host3")
+	must(t, host3.WriteFile("/usr/sbin/modprobe", loadSoftdog, 0o755))
+	run(t, host3, "systemctl", "restart", "cmand.service")
+	awaitCheck(t, host1, `OK - 3 of 3 .* started; unproven [^;]*: host3[^ ]* \|`)
+	s.wantUndisturbed(t, began)
+}
+
+// TestRealFenceTest proves the BMCs of a pair without in-band IPMI. Each boot must also load softdog.
+func TestRealFenceTest(t *testing.T) {
+	prereq.Long(t)
+	s := blankHosts(t, 2)
+	host1, host2 := s.host1, s.host2
+	wantOutput(t, host1, setUpOnLUN+withBMCs(host1, host2), "fence_check --prove", "Cluster alpha is running")
+	awaitCheck(t, host1, "OK - .*unproven")
+	must(t, host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
+	wantOutput(t, host1, "virsh start vm1; fence_check --prove; virsh destroy vm1", "nothing was fenced", "a guest runs there")
+
+	host2.SetSwitch(Switch{Lies: true})
+	wantOutput(t, host1, "fence_check --prove", "the node kept running")
+	awaitCheck(t, host2, "CRITICAL - .*failed its real test")
+	host2.SetSwitch(Switch{})
+	if out, _ := host1.Run(t.Context(), "fence_check", "--prove"); !strings.Contains(out.Stdout, "This node is next") || out.Stderr != "" {
+		t.Fatalf("%+v", out)
+	}
+	awaitCheck(t, host1, allProven)
+
+	host2.SetSwitch(Switch{Cuts: host1})
+	host1.Run(t.Context(), "fence_check", "--prove", host2.ClusterName()) // it ends with its host
+	host2.SetSwitch(Switch{})
+	awaitScript(t, host2, "[ $(clustat --history | grep -c 'fence.*Success') -ge 2 ]")
+	must(t, host1.PowerOn(t.Context()))
+	awaitCheck(t, host2, "CRITICAL - .*the node that ran the agent went down")
+}
+
+// TestMigrationPathSlips changes to direct paths that cannot work, and breaks one that did.
+func TestMigrationPathSlips(t *testing.T) {
+	prereq.Long(t)
+	s, began := blankHosts(t, 3), time.Now()
+	host1, host2 := s.host1, s.host2
+	wall := func(rule string) {
+		run(t, host2, "nft", "add table inet wall; add chain inet wall in { type filter hook input priority 0; }; flush table inet wall; add rule inet wall in tcp dport "+rule)
+	}
+	const change = "ccs --change rm migration_network=192.168.10.0/24 migration_transport="
+	wantOutput(t, host1, setUpOnLUN+withBMCs(host1, host2), "Cluster alpha is running")
+	for _, rule := range []string{"49152-49215 drop", "49152-49215 reject", "49152 reject with tcp reset"} {
+		wall(rule)
+		wantOutput(t, host2, change+"tcp", "add -i", "open TCP ports")
+	}
+	s.protectGuest(t)
+	wantOutput(t, host1, "ccs --change vm1 migration_mapping="+host2.ClusterName()+":"+nobody, "add -i", "cannot migrate")
+	wall("49152 accept")
+	wantOutput(t, host1, change+"tcp", "Activated")
+	wall("49152-49215 drop")
+	wantOutput(t, host1, "clusvcadm --dry-run --reboot "+host1.ClusterName()+" || echo refused", "open TCP ports", "refused")
+	awaitCheck(t, host2, "WARNING - VMs cannot migrate from host1")
+	wantOutput(t, host1, "clusvcadm --reboot "+host1.ClusterName(), "open TCP ports")
+	run(t, host1, "clusvcadm", "--cancel-reboot")
+	wall("49152 accept")
+	awaitCheck(t, host2, "CLUSTER OK")
+
+	wantOutput(t, host1, change+"tls", "add -i", "ca-cert.pem: no such file")
+	issueQEMUCertificates(t, s.Hosts[:1])
+	issueQEMUCertificates(t, s.Hosts[1:2])
+	wantOutput(t, host1, change+"tls", "add -i", "unknown authority")
+	issueQEMUCertificates(t, s.Hosts[:2])
+	shell(t, host2, "chmod 600 /etc/pki/qemu/server-key.pem")
+	const unreadable = "libvirt-qemu cannot read /etc/pki/qemu/server-key.pem"
+	wantOutput(t, host1, change+"tls", "add -i", unreadable)
+	wantOutput(t, host1, change+"tls -i >/dev/null 2>&1; cmand doctor", unreadable)
+	migrate := "clusvcadm -M vm:vm1 -m " + host2.ClusterName()
+	wantOutput(t, host1, migrate, "Failed")
+	shell(t, host2, "chgrp kvm /etc/pki/qemu/server-key.pem; chmod 640 /etc/pki/qemu/server-key.pem")
+	wantOutput(t, host1, migrate+" --dry-run && "+migrate+" && echo moved", "moved")
+	awaitCheck(t, host2, "CLUSTER OK")
+
+	wall("49152-49215 reject") // only the way back is closed
+	wantOutput(t, host1, "clusvcadm --dry-run --reboot "+host2.ClusterName(), "open TCP ports")
+	wall("49152 accept")
+
+	join := "ccs --dry-run --joinnode" + withBMCs(s.Hosts[2])
+	wantOutput(t, host1, join, "cannot migrate from host3", "ca-cert.pem", "add -i")
+	issueQEMUCertificates(t, s.Hosts)
+	wantOutput(t, host1, join, "All checks have passed")
+	s.wantUndisturbed(t, began)
+}
+
+// TestSetupInstallsSSHKeys begins without keys. host2 accepts root's password, and host3 only a key in the agent.
+func TestSetupInstallsSSHKeys(t *testing.T) {
+	prereq.Long(t)
+	s := blankHosts(t, 3)
+	host1, host2, host3 := s.host1, s.host2, s.Hosts[2]
+	password := "root-" + fmt.Sprint(time.Now().UnixNano())
+	shell(t, host1, "mv /root/.ssh/id_rsa_cluster /root/workstation; rm -r /root/.ssh")
+	shell(t, host2, "rm -r /root/.ssh; echo root:"+password+" | chpasswd -c SHA512; sed -i s/prohibit-password/yes/ /etc/ssh/sshd_config; pkill -HUP -o -x sshd")
+	shell(t, host3, "cd /root/.ssh; rm config id_*")
+	setup, join := setUpOnLUN+withBMCs(host1, host2), "ccs --joinnode"+withBMCs(host3)
+	typed := func(command, trust string) string {
+		return OnTerminal(command, `continue connecting`, trust, `'s password:`, password)
+	}
+	wantOutput(t, host1, setup, "an SSH key is missing")
+	wantOutput(t, host1, typed(setup+" --dry-run", "yes")+"; ls /root/.ssh", "an SSH key is missing", "No such file")
+	wantOutput(t, host1, typed(setup, "no"), "the key was not installed")
+	out := run(t, host1, "sh", "-c", typed(setup, "yes"))
+	fingerprint := strings.Fields(run(t, host2, "ssh-keygen", "-lf", "/etc/ssh/ssh_host_ed25519_key.pub"))[1]
+	if !strings.Contains(out, fingerprint) || strings.Count(out, "password:") != 1 || strings.Contains(out, password) {
+		t.Errorf("want the fingerprint and one prompt:\n%s", out)
+	}
+	wantOutput(t, host1, typed(join, "yes"), "ssh -A")
+	wantOutput(t, host1, typed("ssh-agent sh -c 'ssh-add /root/workstation; "+join+"'", "yes"), "has joined")
+	for _, from := range s.Hosts {
+		for _, to := range s.Hosts {
+			if from != to {
+				run(t, from, "ssh", "-o", "BatchMode=yes", to.ClusterName(), "true")
+			}
+		}
+		wantOutput(t, from, "grep -rlsF -D skip "+password+" /root/.ssh /etc/cluster /var/log /var/lib/cmand /run /tmp || echo nowhere", "nowhere")
+	}
+	shell(t, host1, "ccs --savecluster /root/backup; ccs --stopall")
+	shell(t, host2, "rm -r /root/.ssh")
+	wantOutput(t, host1, typed("ccs -i --restorecluster /root/backup", "yes"), "Restored version")
+	run(t, host2, "ssh", "-o", "BatchMode=yes", host3.ClusterName(), "true")
+}
