@@ -97,15 +97,17 @@ FROM  ?= 1
 simulate: ## run SEEDS random cluster simulations, starting at seed FROM
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
 
-.PHONY: bench-status bench-migration bench-failover bench-cord bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
+.PHONY: bench-status bench-migration bench-movedisk bench-failover bench-cord bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
 bench: ## measure the figures of docs/performance.md, one benchmark at a time, as root
-	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci
+	@$(MAKE) -s -j1 bench-status bench-migration bench-movedisk bench-failover bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci
 bench-status: deps-bench build ## measure clustat beside Pacemaker
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build ## measure live migration
 	$(LAB_BENCH) '^BenchmarkMigration$$' -benchtime 5x
 	$(LAB_BENCH) '^BenchmarkMigrationLatency$$' -benchtime 3x
+bench-movedisk: deps-demo build ## measure a disk move beside virsh blockcopy
+	$(LAB_BENCH) '^BenchmarkMoveDisk$$' -benchtime 7x
 bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 bench-cord: deps-bench build ## measure the failover after a pulled cord beside Pacemaker with sbd
@@ -189,6 +191,8 @@ install: build ## install on this host or under DESTDIR
 	install -D -m 644 -t $(DOC)/pictures docs/pictures/*
 	install -m 644 contrib/prometheus/fangnetz.rules.yml contrib/grafana/fangnetz.json $(DOC)
 	install -D -m 755 -t $(DOC)/alert contrib/alert/*
+	install -D -m 755 -t $(DOC)/backup contrib/backup/vm-backup
+	install -m 644 contrib/backup/vm-backup@.* $(DOC)/backup
 	install -D -m 755 -t $(DOC)/upgrade contrib/upgrade/apt contrib/upgrade/dnf
 	install -m 644 contrib/upgrade/reboot.conf $(DOC)/upgrade
 	install -D -m 644 -t $(DESTDIR)/usr/share/snmp/mibs contrib/snmp/REDHAT-CLUSTER-MIB.txt

@@ -11,6 +11,7 @@ import (
 
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -124,6 +125,8 @@ func TestFaults(t *testing.T) {
 
 		"libvirt is silent":         {func(f *fixture) { f.outputs["virsh -c qemu:///system version"] = "!Failed to connect" }, "error libvirt Failed to connect"},
 		"libvirt-guests is enabled": {func(f *fixture) { f.host.LibvirtGuests = func(string) (bool, string) { return true, "/etc/x" } }, "warning libvirt libvirt-guests is enabled (/etc/x)"},
+		"start guard off":           {func(f *fixture) { f.conf = strings.Replace(f.conf, ` start_guard="1"`, "", 1) }, "advice start guard the start guard is off"},
+		"hook missing":              {func(f *fixture) { delete(f.files, startguard.HookFile) }, "warning start guard start_guard is set"},
 		"no lock manager":           {func(f *fixture) { f.host.LockManager = func(string) (string, error) { return "", nil } }, "advice locks disk locking is disabled"},
 		"libvirt starts a machine":  {func(f *fixture) { f.files["/etc/libvirt/qemu/autostart/vm1.xml"] = "" }, "warning autostart enabled for vm:vm1"},
 		"a VM is not ready": {func(f *fixture) {

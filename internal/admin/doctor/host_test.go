@@ -13,6 +13,7 @@ import (
 
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -31,7 +32,7 @@ const healthyConf = `<?xml version="1.0"?>
     <fencedevice name="bmc2" agent="fence_ipmilan" ip="10.0.0.102" username="fence" password="hush-hush"/>
     <fencedevice name="pdu" agent="fence_apc" ip="10.0.0.103" username="fence" password="hush-hush"/>
   </fencedevices>
-  <rm><vm name="vm1"/></rm>
+  <rm start_guard="1"><vm name="vm1"/></rm>
 </cluster>
 `
 
@@ -65,6 +66,7 @@ func healthy(t *testing.T) *fixture {
 	f := &fixture{t: t, conf: healthyConf,
 		names: map[string]string{"host1-cluster": "192.168.20.11", "host2-cluster": "192.168.20.12"},
 		files: map[string]string{
+			startguard.HookFile:    "#!/bin/sh",
 			"/etc/cluster/authkey": "k", "/dev/watchdog": "", "/dev/kvm": "", "/usr/bin/qemu": "", "/srv/nfs/vm1.img": "",
 			"/etc/systemd/logind.conf": "[Login]\n#HandlePowerKey=poweroff\nHandlePowerKey=ignore\n",
 			"/run/systemd/system/x":    "", "/etc/systemd/system/multi-user.target.wants/cmand.service": "",
@@ -137,7 +139,11 @@ func (f *fixture) write() Host {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			f.t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		mode := os.FileMode(0o600)
+		if name == startguard.HookFile {
+			mode = 0o755
+		}
+		if err := os.WriteFile(path, []byte(text), mode); err != nil {
 			f.t.Fatal(err)
 		}
 	}
