@@ -92,6 +92,7 @@ func TestBackupTool(t *testing.T) {
 		wantOutput(t, p.host2, p.backup(), "Backup level: [inc]")
 		wantOutput(t, p.host1, "clusvcadm --move-disk linux --disk vdb --to "+p.dir+"/moved.raw 2>&1", "the next backup must be a full one")
 		wantOutput(t, p.host2, p.backup(), "Backup level: [full]")
+		wantOutput(t, p.host2, p.backup()+" && ls "+p.dir+"/backup/current/vdb.*.data", "Backup level: [full]")
 		p.awaitCount(t, p.host2)
 	})
 }
