@@ -17,6 +17,10 @@ func (h *Host) DropBrokenCheckpoints(ctx context.Context, name string) string {
 	dropped, err := onState(ctx, h.at(name)[0], name, withDomain(name, func(d *libvirt.Domain) (dropped []string, err error) {
 		present, err := readMetadata(d)
 		for _, c := range slices.Backward(present.Checkpoints) {
+			// The validation lists QEMU's block nodes, which crashes QEMU 7.2 while a backup opens its scratch file.
+			if job, jobErr := d.GetJobInfo(); jobErr != nil || job.Type != libvirt.DOMAIN_JOB_NONE {
+				break
+			}
 			valid, verdict := d.CreateCheckpointXML(c.XML, libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE|libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE_VALIDATE)
 			if verdict == nil {
 				valid.Free()
