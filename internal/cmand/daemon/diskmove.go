@@ -182,6 +182,11 @@ func (d *diskMoves) answerTarget(ctx context.Context, q targetQuestion) {
 		}
 		t, err := d.mover.ExamineTarget(ctx, q.Path)
 		if t.IsDevice {
+			d.query(ctx, func() { // the data on the device may be the copy of another move
+				if m := d.core.Manager(); m != nil {
+					t.User = cmp.Or(m.TargetRival("", cluster.DiskMove{To: q.Path, Device: t.Device}), t.User)
+				}
+			})
 			vms := slices.Concat(d.use.All(ctx, c, diskuse.Cached), d.use.Unmanaged(ctx, c))
 			target := diskuse.VM{Images: []diskuse.Image{{Names: []string{diskuse.Resolve(q.Path)}}}}
 			if i := slices.IndexFunc(vms, target.Conflicts()); i >= 0 {

@@ -36,3 +36,5 @@ func TestSmallSearchAsksByName(t *testing.T) {
 		}
 	}
 }
+
+func (namedLibvirtd) Emigrated(context.Context, string) bool { return false }

@@ -45,15 +45,23 @@ func (m *Manager) diskMoved(ev DiskMoved) {
 	if hasEnded := s.DiskMove != nil && s.DiskMove.ID == mv.ID && !s.DiskMove.Active(); hasEnded {
 		return
 	}
+	if rival := m.TargetRival(s.name, mv); rival != "" && mv.Phase == cluster.DiskAnnounced {
+		mv.Phase, mv.Problem = cluster.DiskEnded, rival
+	}
+	m.setDiskMove(s, mv)
+}
+
+// TargetRival describes the move of another VM to the target of mv, or returns "".
+func (m *Manager) TargetRival(name string, mv cluster.DiskMove) string {
 	for _, o := range m.order {
-		if mv.Phase != cluster.DiskAnnounced || o == s || !o.DiskMove.Active() {
+		if o.name == name || !o.DiskMove.Active() {
 			continue
 		}
 		if o.DiskMove.To == mv.To || mv.Device != "" && o.DiskMove.Device == mv.Device {
-			mv.Phase, mv.Problem = cluster.DiskEnded, "a disk of "+o.name+" is being moved to the same target"
+			return "a disk of " + o.name + " is being moved to the same target"
 		}
 	}
-	m.setDiskMove(s, mv)
+	return ""
 }
 
 func (m *Manager) setDiskMove(s *service, mv cluster.DiskMove) {

@@ -45,7 +45,7 @@ func (h *Host) PlanDiskMove(ctx context.Context, name string, mv cluster.DiskMov
 		err = fmt.Errorf("%s has %d bytes, but disk %s has %d", mv.To, target.Size, planned.Disk, source.size)
 	case target.IsDevice:
 	case target.Exists:
-		err = fmt.Errorf("%s already exists", mv.To)
+		err = fmt.Errorf("%s already exists; choose another name, or delete it if a failed move has left it and no VM uses it", mv.To)
 	case storage.IsDevice(mv.To):
 		err = fmt.Errorf("the device %s does not exist on %s; activate it there first", mv.To, h.node)
 	default:
@@ -171,7 +171,7 @@ func (h *Host) ExamineTarget(ctx context.Context, path string) (cluster.DiskTarg
 		f.Close()
 		signature, signatureErr := signatureOf(ctx, path)
 		if t.Size = uint64(size); signature != "" {
-			t.User = fmt.Sprintf("%s contains data (%s); if you no longer need it, run 'wipefs --all %[1]s; blkdiscard --zeroout --length 1M %[1]s'", path, signature)
+			t.User = fmt.Sprintf("%s contains data (%s); if no host or guest uses it, erase it with 'wipefs --all %[1]s; blkdiscard --zeroout --length 1M %[1]s'", path, signature)
 		}
 		return t, cmp.Or(err, signatureErr)
 	})

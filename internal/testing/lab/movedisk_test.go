@@ -84,6 +84,15 @@ func TestMoveDisk(t *testing.T) {
 		p.target.set(t, storageOK, p.host1)
 		p.wantOnlyOn(t, "web", p.host1, 1)
 	})
+	p.step(t, "a device that another move fills", func(t *testing.T) {
+		shell(t, p.host1, "wipefs -qa "+lunPath("spare")+" && clusvcadm -e vm:db && clusvcadm --sync vm:db && clusvcadm --maintenance on")
+		move := inBackground(t, p.host1, "clusvcadm --move-disk db --to "+lunPath("spare"))
+		awaitStatus(t, p.host1, `"copied"`) // it does not switch in maintenance mode
+		wantFailure(t, p.host1, "clusvcadm --move-disk web --to "+lunPath("spare"), "a disk of vm:db is being moved to the same target")
+		shell(t, p.host1, "clusvcadm --maintenance off")
+		must(t, move().Err())
+		shell(t, p.host1, "clusvcadm -d vm:db")
+	})
 	p.step(t, "to a share", p.moveToShare)
 	p.step(t, "abort", func(t *testing.T) {
 		move := inBackground(t, p.host1, p.nextMove("--bandwidth 1"))
