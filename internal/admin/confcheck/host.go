@@ -34,7 +34,7 @@ type Host struct {
 	Home      string // directory that contains root's SSH keys; "" skips their check
 	Autostart string // libvirt's autostart directory
 	Resources string // directory of the resource agents
-	Root      string // root directory under which the OCF agents are installed; "" skips their check
+	Root      string // root directory for the OCF agents and the keyfile; "" skips their checks
 	Watchdog  string // path of the watchdog device; "" skips its check
 }
 
@@ -82,7 +82,7 @@ func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) co
 		faults = append(faults, doc.FaultAt(conf.Advice, "cluster", "name", c.Name,
 			"this host has no "+h.Watchdog+", so only a fence device can reset it if it hangs; load a watchdog driver, such as softdog"))
 	}
-	faults = append(faults, missingKey(doc, c, now)...)
+	faults = append(faults, h.missingKey(ctx, doc, c, now)...)
 	_, found := os.Stat(h.Key)
 	_, waits := os.Stat(h.Key + conf.PendingKeySuffix)
 	if exposure := c.Exposure(found == nil, waits == nil); exposure != "" {

@@ -1,6 +1,8 @@
 package confcheck
 
 import (
+	"context"
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -22,9 +24,15 @@ func TestMissingKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		c, _ := doc.Config()
-		for severity, active := range map[conf.Severity]*conf.Config{conf.Unpushable: nil, conf.Warning: c} {
-			got := missingKey(doc, c, active)
-			reported := len(got) == 1 && got[0].Line == 2 && got[0].Severity == severity && strings.Contains(got[0].Message, want)
+		for _, on := range []struct {
+			host     string
+			active   *conf.Config
+			severity conf.Severity
+		}{{"a", nil, conf.Unpushable}, {"a", c, conf.Warning}, {"workstation", nil, conf.Warning}} {
+			h := &Host{Root: "/", Name: func() (string, error) { return on.host, nil }, Addresses: net.InterfaceAddrs,
+				Resolve: func(context.Context, string) ([]string, error) { return nil, nil }}
+			got := h.missingKey(t.Context(), doc, c, on.active)
+			reported := len(got) == 1 && got[0].Line == 2 && got[0].Severity == on.severity && strings.Contains(got[0].Message, want)
 			if want == "" && len(got) > 0 || want != "" && !reported {
 				t.Errorf("%s: %v; want %q", name, got, want)
 			}
