@@ -58,7 +58,7 @@ func newRack(t *testing.T, files map[string]string) *rack {
 
 // newPair returns a rack in which n1 and n2 run the recommended configuration with one VM.
 func newPair(t *testing.T) *rack {
-	text := strings.Replace(recommended(2), `"600"/>`, `"600"><vm name="web" max_restarts="2" restart_expire_time="60"/></rm>`, 1)
+	text := strings.Replace(recommended(2), `start_guard="1"/>`, `start_guard="1"><vm name="web" max_restarts="2" restart_expire_time="60"/></rm>`, 1)
 	r := newRack(t, map[string]string{"n1/cluster.conf": text, "n1/authkey": "key", "n2/cluster.conf": text, "n2/authkey": "key"})
 	r.history, r.running = []string{text}, map[string]bool{"n1": true, "n2": true}
 	r.services = []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 2}}

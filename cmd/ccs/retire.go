@@ -182,7 +182,10 @@ type retirement struct {
 func (c *command) putBack(ctx context.Context, l *live, m cluster.Member, done retirement) (err error) {
 	if done.stopped {
 		if err = c.hosts[m.Name].host.start(ctx, true); err != nil {
-			return fmt.Errorf("%s stays stopped and drained: %w", m.Name, err)
+			if done.witness != "" {
+				c.warn("the pair has lost its witness; when both nodes are online, run ccs --setwitness %s", done.witness)
+			}
+			return fmt.Errorf("%s stays drained, and may be stopped: %w; start its cmand, and run clusvcadm --undrain %[1]s", m.Name, err)
 		}
 		c.println("Started %s again.", m.Name)
 	}

@@ -108,6 +108,7 @@ func newSetupCluster(t *testing.T) (*setupCluster, func(line string) (int, strin
 					s.members[name[1]-'1'].Online = true
 				case strings.Contains(script, "systemctl") && s.step("stop "+name):
 					s.members[name[1]-'1'].Online = false
+				case strings.Contains(script, undefineScript): // the host has no definitions
 				case strings.Contains(script, "virsh") || strings.Contains(script, "systemctl"):
 					return "", errors.New("exit status 1")
 				default:
