@@ -18,7 +18,7 @@ func TestDirectPath(t *testing.T) {
 		`migration_transport="tls"`:                              {port, "error direct path certificates on this node: expired"},
 	} {
 		f := healthy(t)
-		f.conf = strings.Replace(f.conf, `<rm><vm `, `<rm migration_network="10.0.5.0/24"><vm `+attributes+" ", 1)
+		f.conf = strings.Replace(f.conf, `><vm `, ` migration_network="10.0.5.0/24"><vm `+attributes+" ", 1)
 		f.host.DirectPath = func(context.Context, *conf.VM, string) error { return errors.New("dropped") }
 		f.host.Certificates = func(*conf.VM) error { return errors.New("expired") }
 		got := examine(t.Context(), f.write(), []check{{"direct path", directPath}}, checkTime).Findings

@@ -16,6 +16,8 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/atomicfile"
 )
 
 // guardTime is how long the hook waits for cmand's decision about a managed VM.
@@ -46,6 +48,7 @@ func guardCommand(p *paths, stdout io.Writer) *cli.Command {
 				return fmt.Errorf("cannot allow the start: %w", err)
 			}
 			fmt.Fprintf(stdout, "The next start of %s on this node is allowed for %.0f minutes. Make sure that it runs on no other host.\n", name, startguard.OverrideTime.Minutes())
+			describeLastRun(stdout, *p, "vm:"+name)
 			return nil
 		},
 	}
@@ -61,6 +64,19 @@ func guardCommand(p *paths, stdout io.Writer) *cli.Command {
 		Description: "Example:\n  cmand guard allow vm:web",
 		Subcommands: []*cli.Command{allow, hook}, OnUsageError: onUsageError, Action: func(*cli.Context) error { return usage },
 	}
+}
+
+// describeLastRun prints what an administrator needs to start a VM by hand on its current data.
+func describeLastRun(stdout io.Writer, p paths, service string) {
+	record, err := vmrecord.Read(vmrecord.InStateDir(p.stateDir, atomicfile.Disk{}), service, vmrecord.Current)
+	if err != nil {
+		fmt.Fprintf(stdout, "Warning: this node has no readable record of %s; check the name.\n", service)
+		return
+	}
+	for _, d := range record.Disks {
+		fmt.Fprintf(stdout, "By this node's record, disk %s last ran on %s.\n", d.Target, d.Source)
+	}
+	fmt.Fprintf(stdout, "If libvirt lacks the VM here, 'cmand record show %s current' prints its definition.\n", cluster.ShellWord(service))
 }
 
 // admitStart returns an error if libvirt must not start a domain. libvirt passes the text on to its client.

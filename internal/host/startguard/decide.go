@@ -44,7 +44,7 @@ func (g Guard) Examine(name, definition string) *Start {
 		return start
 	}
 	objection := func(service, what string) *Start {
-		return &Start{Service: service, Objection: fmt.Sprintf("the domain %s has %s; use 'clusvcadm -e %s' to start that VM, or give the domain its own", name, what, service)}
+		return &Start{Service: service, Objection: fmt.Sprintf("the domain %s has %s; give the domain its own, or start only that VM, with 'clusvcadm -e %s'", name, what, service)}
 	}
 	if i := slices.IndexFunc(vms, guest.SameUUID); i >= 0 {
 		return objection(vms[i].Service, "its UUID")
