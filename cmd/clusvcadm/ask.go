@@ -153,6 +153,7 @@ func progress(q options, target string) string {
 	doing := map[cluster.Verb]string{
 		cluster.Enable: "trying to enable", cluster.Disable: "disabling", cluster.Stop: "stopping", cluster.Restart: "trying to restart",
 		cluster.Freeze: "freezing", cluster.Unfreeze: "unfreezing", cluster.Convalesce: "convalescing",
+		cluster.Reset: "resetting", cluster.ForceOff: "forcing off", cluster.Pause: "pausing", cluster.Resume: "resuming",
 	}[q.verb]
 	if target == "" {
 		return fmt.Sprintf("Local machine %s %s...", doing, q.service)

@@ -32,7 +32,7 @@ var version = "unknown" // set by the linker
 // long lists the long options, which RHCS did not have.
 var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:",
 	"reboot::", "cancel-reboot", "if-needed", "stop-vms", "no-wait", "hook-timeout:", "boot-timeout:",
-	"hold:", "hold-timeout:", "move-disk:", "disk:", "to:", "bandwidth:"}
+	"hold:", "hold-timeout:", "move-disk:", "disk:", "to:", "bandwidth:", "reset:", "force-off:", "pause:", "resume:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -130,7 +130,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 			q.verb = cluster.Rebalance
 		case "hold-timeout", "disk", "to", "bandwidth":
 			q.values[opt.Long] = opt.Arg
-		case "sync", "abort", "console", "hold", "move-disk":
+		case "sync", "abort", "console", "hold", "move-disk", "reset", "force-off", "pause", "resume":
 			q.verb, q.service = cluster.Verb(opt.Long), opt.Arg
 		}
 		q.reboot.take(opt)
@@ -218,6 +218,8 @@ func (c *command) dispatch(ctx context.Context, q options, node *string) int {
 	case q.whole() && (q.target != nil || q.byDomain):
 		fmt.Fprintf(c.stderr, "Cannot use '--%s' with '-m', '-n' or '-F'\n", q.verb)
 		return 1
+	case q.verb.ControlsGuest():
+		q.service, q.target = q.vm(), nil
 	case q.whole():
 		q.target = node
 	case q.verb == cluster.Migrate && q.target == nil:

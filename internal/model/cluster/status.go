@@ -158,6 +158,12 @@ type Service struct {
 	Busy string `json:"busy,omitempty"`
 	// DiskMove is the latest clusvcadm --move-disk, even if it has ended.
 	DiskMove *DiskMove `json:"disk_move,omitempty"`
+	// WaitsFor lists the predecessors in the start order that delay the start of the service.
+	WaitsFor []string `json:"waits_for,omitempty"`
+	// Booting is set from the start of a VM until it is ready, or until its ready_timeout.
+	Booting bool `json:"booting,omitempty"`
+	// Agent is the state of the guest agent of a started VM with heartbeat="agent". It is empty until it is known.
+	Agent AgentState `json:"agent,omitempty"`
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`
 }

@@ -22,6 +22,11 @@ const (
 	MaintenanceOn  Verb = "maintenance-on"
 	MaintenanceOff Verb = "maintenance-off"
 	Rebalance      Verb = "rebalance"
+
+	Reset    Verb = "reset"
+	ForceOff Verb = "force-off"
+	Pause    Verb = "pause"
+	Resume   Verb = "resume"
 )
 
 // Scope is the kind of object that a verb acts on.
@@ -54,6 +59,10 @@ var Verbs = []VerbInfo{
 	{Freeze, ServiceScope, "-Z", false, "Suspends monitoring and failover of the service."},
 	{Unfreeze, ServiceScope, "-U", false, "Resumes monitoring and failover of the service."},
 	{Convalesce, ServiceScope, "-c", false, "Restarts the failed non-critical resources of the service."},
+	{Pause, ServiceScope, "--pause", false, "Halts the guest's CPUs until it is resumed. It keeps its memory."},
+	{Resume, ServiceScope, "--resume", false, "Lets a paused guest continue."},
+	{Reset, ServiceScope, "--reset", false, "Reboots the guest without a shutdown. Unsaved data is lost."},
+	{ForceOff, ServiceScope, "--force-off", false, "Powers the guest off without a shutdown, and disables the VM. Unsaved data is lost."},
 	{Drain, NodeScope, "--drain", false, "Moves all services off the node and keeps new ones from starting on it."},
 	{Undrain, NodeScope, "--undrain", false, "Returns the node to service. Services that prefer it move back."},
 	{Rebalance, ClusterScope, "--rebalance", false, "Live-migrates VMs to even out memory and to resolve anti-affinity violations."},
@@ -62,6 +71,9 @@ var Verbs = []VerbInfo{
 	{MaintenanceOn, ClusterScope, "--maintenance on", false, "Suspends fencing and recovery for work on the network. Services keep running, even without quorum."},
 	{MaintenanceOff, ClusterScope, "--maintenance off", false, "Probes all nodes, fences missing ones and resumes recovery."},
 }
+
+// ControlsGuest reports whether the verb is one of the virtual buttons of a VM.
+func (v Verb) ControlsGuest() bool { return v == Reset || v == ForceOff || v == Pause || v == Resume }
 
 // Info returns the row of v in Verbs, or the zero value for an unknown verb.
 func (v Verb) Info() VerbInfo {

@@ -60,6 +60,8 @@ type Config struct {
 	BusyTimeout time.Duration
 	// Memory is the migration path of a VM that sets none.
 	Memory MemoryPath `json:"-"`
+	// OperatorConsole is set by console="operators". Otherwise a VM's console needs the right to configure.
+	OperatorConsole bool
 	// ShutdownPolicy determines what happens to a node's services when its host shuts down or reboots; the
 	// default is stop. ShutdownTimeout limits the time for migrating them away; the default is 300 s. Both
 	// are Fangnetz extensions: <rm shutdown_policy shutdown_timeout>.
@@ -190,6 +192,9 @@ type Service struct {
 	// AntiAffinity is not serialized. The replicated state holds only Services that have been removed from
 	// cluster.conf, which do not need it.
 	AntiAffinity AntiAffinity `json:"-"`
+	// After lists the full names of the predecessors in the start order. They exist, and form no cycle. It is not
+	// serialized either.
+	After []string `json:"-"`
 
 	Children bool // the service has child resources, so it cannot be migrated
 	VM       *VM  // for type vm only
@@ -236,6 +241,7 @@ type VM struct {
 	Memory            MemoryPath    `json:"-"` // migration_transport and migration_network
 	NoAutoConverge    bool          `json:"-"` // migrate_auto_converge="no"
 	FaultTimeout      time.Duration `json:"-"` // fault_timeout of the VM, or else of <rm>; 0 means off
+	Guest             Guest         `json:"-"`
 }
 
 // NodeName returns a node's name for display. For an ID that is not configured, it returns a placeholder

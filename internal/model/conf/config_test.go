@@ -42,7 +42,7 @@ func TestArticle(t *testing.T) {
 		return Service{Type: "vm", Name: name, Resources: []string{"vm:" + name}, Domain: domain, Autostart: true, DependMode: "hard", VM: &VM{
 			Migrate: "live", Hypervisor: "auto", HypervisorURI: "auto", MigrationURI: "auto",
 			StartTimeout: 300 * time.Second, StopTimeout: 120 * time.Second, MigrateTimeout: 600 * time.Second,
-			StatusInterval: 30 * time.Second, StatusTimeout: 10 * time.Second, DeepInterval: 60 * time.Second, DeepTimeout: 20 * time.Second,
+			StatusInterval: 30 * time.Second, StatusTimeout: 10 * time.Second, DeepInterval: 60 * time.Second, DeepTimeout: 20 * time.Second, Guest: Guest{ReadyTimeout: 300 * time.Second},
 		}}
 	}
 	want := &Config{
@@ -128,11 +128,11 @@ func TestEverySettingIsRead(t *testing.T) {
 					MigrateOptions: "--o", Tunnelled: true, Mapping: "a:b", UseVirsh: "1", StatusProgram: "/bin/true", Hypervisor: "qemu",
 					HypervisorURI: "qemu:///x", MigrationURI: "qemu+ssh://%s/x", NoKill: true,
 					StartTimeout: 10 * time.Second, StopTimeout: time.Minute, MigrateTimeout: time.Hour, MigrateTimeoutSet: true,
-					StatusInterval: 9 * time.Second, StatusTimeout: 10 * time.Second, DeepInterval: 2 * time.Minute, DeepTimeout: 45 * time.Second}},
+					StatusInterval: 9 * time.Second, StatusTimeout: 10 * time.Second, DeepInterval: 2 * time.Minute, DeepTimeout: 45 * time.Second, Guest: Guest{ReadyTimeout: 300 * time.Second}}},
 			{Type: "vm", Name: "w", Resources: []string{"vm:w"}, Autostart: true, DependMode: "hard", Children: true, VM: &VM{Migrate: "live", Hypervisor: "auto",
 				HypervisorURI: "auto", MigrationURI: "auto", StartTimeout: 300 * time.Second, StopTimeout: 120 * time.Second,
 				MigrateTimeout: 600 * time.Second, StatusInterval: 7 * time.Second, StatusTimeout: 10 * time.Second,
-				DeepInterval: 7 * time.Second, DeepTimeout: 20 * time.Second}},
+				DeepInterval: 7 * time.Second, DeepTimeout: 20 * time.Second, Guest: Guest{ReadyTimeout: 300 * time.Second}}},
 		},
 		Secrets: c.Secrets, // TestSecretsAreHidden
 	}

@@ -66,6 +66,7 @@ func defaults() settings {
 					StatusTimeout:  10 * time.Second,
 					DeepInterval:   60 * time.Second,
 					DeepTimeout:    20 * time.Second,
+					Guest:          Guest{ReadyTimeout: defaultReadyTimeout},
 				},
 			},
 		},

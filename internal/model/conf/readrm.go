@@ -27,6 +27,8 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	r.flag(rm, "remember_state", &c.RememberState)
 	r.flag(rm, "start_guard", &c.StartGuard)
 	r.wholeSeconds(rm, "busy_timeout", &c.BusyTimeout)
+	r.toggle(rm, consoleToggle, &c.OperatorConsole)
+	r.toggle(rm, guestShutdownToggle, &r.set.services["vm"].VM.Guest.StaysOff)
 	c.Placement = r.placement(rm)
 	var shutdown time.Duration
 	if r.ticks(rm, "shutdown_timeout", time.Second, 1, &shutdown); shutdown > 0 {
@@ -196,6 +198,7 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 	}
 
 	r.checkAntiAffinity(c, seen)
+	r.checkStartOrder(c, seen)
 	domains := map[string]bool{"": true}
 	for _, d := range c.Domains {
 		domains[strings.ToLower(d.Name)] = true
@@ -203,6 +206,7 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 	cycles := dependencyCycles(c.Services)
 	for _, svc := range c.Services {
 		e := seen[svc.FullName()]
+		r.checkGuest(e, &svc)
 		if !domains[strings.ToLower(svc.Domain)] {
 			r.warn(e, "domain", "domain %q of %s does not exist: the service can run on any node", svc.Domain, svc.FullName())
 		}
@@ -234,6 +238,9 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.text(e, "depend", &svc.Depend)
 	r.text(e, "depend_mode", &svc.DependMode)
 	r.expect(e, "depend_mode", "hard|soft")
+	if after, ok := attr(e, "after"); ok {
+		svc.After = Predecessors(after)
+	}
 	r.number(e, "priority", &svc.Priority)
 	r.text(e, "anti_affinity", &svc.AntiAffinity.Group)
 	r.flag(e, "anti_affinity_strict", &svc.AntiAffinity.Strict)
@@ -260,6 +267,7 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.yes(e, "no_kill", &vm.NoKill)
 	r.wholeSeconds(e, "fault_timeout", &vm.FaultTimeout)
 	r.convergence(e, &vm)
+	r.guest(e, &vm.Guest)
 	r.transport(e, &vm.Memory)
 	vm.Memory.Direct = vm.Memory.Direct && !vm.Tunnelled
 	svc.VM = &vm

@@ -35,7 +35,7 @@ func redactedValue(tag, key, value string) string {
 	timeout := tag == "totem" && strings.Contains(key, "token")
 	switch {
 	case strings.HasSuffix(key, "program"):
-		if program := (&VM{StatusProgram: value}).ProgramName(); program != value {
+		if program := ProgramName(value); program != value {
 			return program + " " + Redacted
 		}
 	case fenceArgument && !harmless, IsSecret(key) && !timeout, len(secretsIn(value, false)) > 0:

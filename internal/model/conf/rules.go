@@ -175,11 +175,13 @@ var rmRules = []Rule{
 			{"shutdown_timeout", Number, "s", "", "Time allowed for the migrations of the migrate shutdown policy and of fault_fencing. Services that remain after it are stopped. Without the attribute, the time is 300 s, and it is extended while migrations continue. A host shutdown extends it to at most 25 minutes, because systemd forces the shutdown after 30.", Extension},
 			{"fault_timeout", Number, "s", "0", "Time after which a VM is moved off a node that is unfit for it, counted while another node is fit. " +
 				"After a network fault the VM is live-migrated. After storage errors that reach the guest, it is destroyed and restarted on the other node. " +
-				"A guest that its watchdog paused is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times.", Extension},
+				"A guest that its watchdog paused, or that heartbeat found hung, is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times.", Extension},
 			{"fault_fencing", Flag, "", "0", "Extends fault_timeout to disk requests that hang and to a QEMU that cannot be destroyed. The node's healthy VMs are migrated, " +
 				"and then the node is fenced. Nodes are fenced one at a time, and never at the cost of quorum or of a guest that has nowhere to go.", Extension},
 			{"start_guard", Flag, "", "0", "Install a libvirt hook on each node that refuses to start a managed VM where the cluster does not allow it.", Extension},
 			{"busy_timeout", Number, "s", "3600", "Time for which a drain or a shutdown waits for a VM that has a libvirt job, frozen file systems or a hold.", Extension},
+			{"guest_shutdown", "restart|disable", "", "restart", "What happens to a VM whose guest powers itself off. With restart, its recovery policy applies. With disable, it stays off until you run clusvcadm -e.", Extension},
+			{"console", "admins|operators", "", "admins", "Who may open the console of a VM in luci: only users who may change the configuration, or also operators. A console can give full control of the guest.", Extension},
 			{"failback_delay", Number, "s", "0", "Time for which a node that failed must be a member before services fail back to it. The time also begins when its storage or uplink works again.", Extension},
 		},
 		Other: "status_child_max transition_throttling statusmax"},
@@ -223,6 +225,7 @@ var serviceAttributes = []Attribute{
 	{"depend", Text, "", "", "Full name of a service that must be running first, such as vm:db.", RHCS},
 	{"depend_mode", "hard|soft", "", "hard", "The service starts only while its dependency runs. With soft and central_processing, it then keeps running without the dependency. Otherwise it is stopped when the dependency stops, fails, restarts or relocates, but not when the dependency is live-migrated.", RHCS},
 	{"priority", Number, "", "0", "Services with lower values go first when they compete for a start slot, a migration slot or memory.", RHCS},
+	{"after", Text, "", "", "Comma-separated full names of the services that start first, such as vm:dc,vm:db. An automatic start waits for those that are starting, until each is ready or its ready_timeout expires. A planned stop uses the reverse order. Unlike depend, it never stops a service or prevents a start.", Extension},
 	{"anti_affinity", Text, "", "", "Name of a group whose services run on different nodes whenever possible. This outranks the preferences of a failover domain, but not its restriction.", Extension},
 	{"anti_affinity_strict", Flag, "", "0", "Leave a service of the group stopped rather than let it share a node with another. If one member sets this, it applies to the whole group.", Extension},
 }
@@ -235,6 +238,12 @@ var vmAttributes = []Attribute{
 	{"migrate_max_downtime", Number, "ms", "2000", "Longest pause that a live migration may plan for its switchover. The allowed pause starts at 300 ms and rises only for a busy guest; see Migrations in cmand(8).", Extension},
 	{"migrate_auto_converge", YesNo, "", "yes", "Throttle the CPUs of a guest that changes its memory too quickly for a live migration.", Extension},
 	{"fault_timeout", Number, "s", "", "Overrides fault_timeout of the rm element for this VM. 0 means never.", Extension},
+	{"ready", "started|agent", "", "started", "When the VM is ready for the services that start after it: when QEMU runs, or when its guest agent has connected.", Extension},
+	{"ready_program", Text, "", "", "Shell command that the VM's node repeats every second after a start. The VM is ready when it succeeds. It replaces the condition of ready.", Extension},
+	{"ready_delay", Number, "s", "0", "Additional time until the VM counts as ready.", Extension},
+	{"ready_timeout", Number, "s", "300", "Longest time for which this VM delays the services that start after it, including ready_delay. A VM that is not ready by then keeps running.", Extension},
+	{"heartbeat", "none|agent", "", "none", "With agent, the guest counts as hung if its connected guest agent stops answering, and it uses neither its disks nor the network for 60 s. It is restarted after fault_timeout.", Extension},
+	{"guest_shutdown", "restart|disable", "", "", "Overrides guest_shutdown of the rm element for this VM.", Extension},
 	{"migration_transport", "ssh|tcp|tls", "", "", "Overrides migration_transport of the rm element for this VM.", Extension},
 	{"migration_mapping", Text, "", "", "Host names to use for migration, as a comma-separated list of member:name pairs.", RHCS},
 	{"migration_uri", Text, "", "auto", "Libvirt URI of the target node, with %s for its name. For qemu+ssh, the user, port, keyfile and no_verify are used; other settings come from the SSH configuration.", RHCS},

@@ -118,7 +118,7 @@ func (d *Document) secrets() *Secrets {
 			case IsSecret(key):
 				found[a.Value] = true
 			default:
-				inside := secretsIn(a.Value, key == "status_program")
+				inside := secretsIn(a.Value, key == "status_program" || key == "ready_program")
 				for _, value := range inside {
 					found[value] = true
 				}
@@ -197,8 +197,11 @@ var unquoted = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\'`, `'`, `"`, "", `'`
 
 // ProgramName returns the first word of status_program that is not a variable assignment, or "" if there
 // is none.
-func (vm *VM) ProgramName() string {
-	words := strings.Fields(firstAssignments.ReplaceAllString(vm.StatusProgram, ""))
+func (vm *VM) ProgramName() string { return ProgramName(vm.StatusProgram) }
+
+// ProgramName is like VM.ProgramName for any shell command.
+func ProgramName(command string) string {
+	words := strings.Fields(firstAssignments.ReplaceAllString(command, ""))
 	if len(words) == 0 {
 		return ""
 	}

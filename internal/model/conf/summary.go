@@ -49,7 +49,7 @@ func (d *Document) summaries() []summary {
 		property{key: "memory_overcommit", value: strconv.Itoa(100 + c.Placement.ExtraPercent)},
 		property{key: "fault_timeout", value: sec(c.FaultTimeout)}, property{key: "fault_fencing", value: bit(c.FaultFencing)},
 		property{key: "failback_delay", value: sec(c.FailbackDelay)},
-		property{key: "start_guard", value: bit(c.StartGuard)}, property{key: "busy_timeout", value: sec(c.BusyTimeout)},
+		property{key: "start_guard", value: bit(c.StartGuard)}, property{key: "busy_timeout", value: sec(c.BusyTimeout)}, consoleToggle.property(c.OperatorConsole),
 		property{key: "shutdown_policy", value: c.ShutdownPolicy}, property{key: "shutdown_timeout", value: c.shutdownTimeoutText()}))
 	for _, fd := range c.Domains {
 		var members []string
@@ -161,7 +161,7 @@ func (s Service) properties() []property {
 		{key: "recovery", value: orDefault(s.Recovery, "restart")}, {key: "max_restarts", value: strconv.Itoa(s.MaxRestarts)},
 		{key: "restart_expire_time", value: sec(s.RestartExpire)}, {key: "depend", value: s.Depend}, {key: "depend_mode", value: s.DependMode},
 		{key: "anti_affinity", value: s.AntiAffinity.Group}, {key: "anti_affinity_strict", value: bit(s.AntiAffinity.Strict)},
-		{key: "priority", value: strconv.Itoa(s.Priority)}}
+		{key: "priority", value: strconv.Itoa(s.Priority)}, {key: "after", value: strings.Join(s.After, ",")}}
 	if vm := s.VM; vm != nil {
 		props = append(props, property{key: "xmlfile", value: vm.XMLFile}, property{key: "path", value: vm.Path}, property{key: "snapshot", value: vm.Snapshot},
 			property{key: "migrate", value: vm.Migrate}, property{key: "migrate_options", hidden: vm.MigrateOptions},
@@ -175,6 +175,7 @@ func (s Service) properties() []property {
 			property{key: "migration_transport", value: vm.Memory.Transport()}, property{key: "migration_network", value: vm.Memory.networkText()},
 			property{key: "status interval", value: sec(vm.StatusInterval)}, property{key: "status timeout", value: sec(vm.StatusTimeout)},
 			property{key: "deep status interval", value: sec(vm.DeepInterval)}, property{key: "deep status timeout", value: sec(vm.DeepTimeout)})
+		props = append(props, vm.Guest.properties()...)
 	}
 	return props
 }
