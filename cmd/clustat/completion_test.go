@@ -59,10 +59,10 @@ func TestCompletion(t *testing.T) {
 		{"clusvcadm -r web-front -n node2", "node2"},
 		{"sudo clusvcadm -Z vm:m", "mail"},
 		{"clusvcadm -F", "-F"},
-		{"clusvcadm --", "--abort|--bandwidth|--boot-timeout|--cancel-reboot|--console|--disk|--drain|--dry-run|--force|--hold|--hold-timeout|--hook-timeout|--if-needed|--maintenance|--move-disk|--no-wait|--rebalance|--reboot|--stop-vms|--sync|--to|--undrain"},
+		{"clusvcadm --", "--abort|--bandwidth|--boot-timeout|--cancel-reboot|--console|--disk|--drain|--dry-run|--force|--force-off|--hold|--hold-timeout|--hook-timeout|--if-needed|--maintenance|--move-disk|--no-wait|--pause|--rebalance|--reboot|--reset|--resume|--stop-vms|--sync|--to|--undrain"},
 		{"clusvcadm --drain no", "node1|node2"},
 		{"clusvcadm --undrain ", "node1|node2"},
-		{"clusvcadm --dry-run --", "--drain|--maintenance|--move-disk|--rebalance|--reboot|--undrain"},
+		{"clusvcadm --dry-run --", "--drain|--force-off|--maintenance|--move-disk|--pause|--rebalance|--reboot|--reset|--resume|--undrain"},
 		{"clusvcadm --dry-run -r w", "web-front"},
 	} {
 		if got := offers(t, c.line); got != c.want {

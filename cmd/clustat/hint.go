@@ -82,17 +82,22 @@ func fencingHint(st cluster.Status) string {
 const maxIncidentHints = 10
 
 // incidentHint returns one line for each selected service that has an incident, which means that the service
-// should run but is not known to be running completely.
+// should run but is not known to be running completely. The services that wait in the start order follow.
 func incidentHint(st cluster.Status, opts options) string {
-	var lines []string
+	var lines, waits []string
 	for _, s := range st.Services {
 		selected := opts.member == nil && (opts.service == nil || *opts.service == s.Name)
 		if s.Incident != nil && selected {
 			lines = append(lines, strings.TrimSuffix(s.Incident.Describe(s.Name), ".")+".\n")
+		} else if len(s.WaitsFor) > 0 && selected {
+			waits = append(waits, s.Name+" "+cluster.WaitText(s.WaitsFor)+".\n")
 		}
 	}
 	if more := len(lines) - maxIncidentHints; more > 1 {
 		lines = append(lines[:maxIncidentHints], fmt.Sprintf("%d more services have incidents; see clustat --json.\n", more))
 	}
-	return strings.Join(lines, "")
+	if more := len(waits) - maxIncidentHints; more > 1 {
+		waits = append(waits[:maxIncidentHints], fmt.Sprintf("%d more services wait; see clustat --json.\n", more))
+	}
+	return strings.Join(append(lines, waits...), "")
 }

@@ -24,15 +24,15 @@ _clusvcadm() {
 		fi
 	done < <(
 		case ${words[-1]} in
-		--dry-run) printf '%s\n' -c -d -e -M -R -r -s -U -Z --drain --maintenance --move-disk --rebalance --reboot --undrain ;;
+		--dry-run) printf '%s\n' -c -d -e -M -R -r -s -U -Z --drain --force-off --maintenance --move-disk --pause --rebalance --reboot --reset --resume --undrain ;;
 		--maintenance) printf '%s\n' on off ;;
 		--reboot) printf '%s\n' all localhost && _clusvcadm_members ;;
 		--*-timeout | --bandwidth | --disk | --to) ;;
 		--drain | --undrain) _clusvcadm_members ;;
-		-*M | --abort | --console | --hold | --move-disk | --sync) _clusvcadm_services | grep ^vm: ;;
+		-*M | --abort | --console | --force-off | --hold | --move-disk | --pause | --reset | --resume | --sync) _clusvcadm_services | grep ^vm: ;;
 		-*[mn]) _clusvcadm_members ;;
 		-*[cdeRrsUZ]) _clusvcadm_services ;;
-		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --bandwidth --boot-timeout --cancel-reboot --console --disk --drain --dry-run --force --hold --hold-timeout --hook-timeout --if-needed --maintenance --move-disk --no-wait --rebalance --reboot --stop-vms --sync --to --undrain ;;
+		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --bandwidth --boot-timeout --cancel-reboot --console --disk --drain --dry-run --force --force-off --hold --hold-timeout --hook-timeout --if-needed --maintenance --move-disk --no-wait --pause --rebalance --reboot --reset --resume --stop-vms --sync --to --undrain ;;
 		esac
 	)
 }

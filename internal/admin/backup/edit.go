@@ -19,6 +19,7 @@ func WithoutVM(text []byte, name string) ([]byte, error) {
 		for _, rm := range root.All("rm") {
 			removeNamed(rm, "vm", name)
 			for _, e := range rm.Elements() {
+				dropPredecessor(e, "vm:"+name)
 				if depend, _ := e.Attr("depend"); depend == "vm:"+name {
 					dependent, _ := e.Attr("name")
 					return fmt.Errorf("%s:%s depends on vm:%s; remove the dependency first", e.Name(), dependent, name)
@@ -27,6 +28,19 @@ func WithoutVM(text []byte, name string) ([]byte, error) {
 		}
 		return nil
 	})
+}
+
+// dropPredecessor removes a service from the attribute `after` of an element.
+func dropPredecessor(e conf.Element, service string) {
+	after, _ := e.Attr("after")
+	names := conf.Predecessors(after)
+	switch i := slices.Index(names, service); {
+	case i < 0:
+	case len(names) == 1:
+		e.Unset("after")
+	default:
+		e.Set("after", strings.Join(slices.Delete(names, i, i+1), ","))
+	}
 }
 
 // WithoutNode removes a node from a cluster.conf, along with its entries in failover domains and the fence

@@ -24,7 +24,7 @@ type verb struct {
 var verbs = slices.Concat(
 	[]verb{
 		{name: "cluster", text: "cluster.conf", help: "load the cluster.conf that follows, with all nodes down, in manual mode", run: (*World).reset},
-	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, rebootVerbs, capacityVerbs, healthVerbs, toolVerbs, questionVerbs)
+	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, rebootVerbs, capacityVerbs, healthVerbs, toolVerbs, guestVerbs, questionVerbs)
 
 // Do executes one command and returns its output: one action per line, or the answer to a query. Log lines,
 // history entries and probes are omitted unless the command is prefixed with `verbose`. `text` is the inline
@@ -159,11 +159,12 @@ var otherVerbs = []verb{
 
 // typed translates a clusvcadm command line into a scenario command.
 func typed(words []string) (Command, error) {
-	const syntax = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE, --undrain NODE, --reboot NODE|all or --cancel-reboot"
+	const syntax = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, --reset|--force-off|--pause|--resume SERVICE, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE, --undrain NODE, --reboot NODE|all or --cancel-reboot"
 	var c Command
 	var more []string
 	var overriding string // the first cluster-wide option, which overrides all other valid options
-	for opt, err := range getopt.Parse(words, "lSue:M:d:r:n:c:m:FR:s:Z:U:q", "drain:", "undrain:", "maintenance:", "rebalance", "reboot:", "stop-vms", "cancel-reboot") {
+	for opt, err := range getopt.Parse(words, "lSue:M:d:r:n:c:m:FR:s:Z:U:q", "drain:", "undrain:", "maintenance:", "rebalance", "reboot:", "stop-vms", "cancel-reboot",
+		"reset:", "force-off:", "pause:", "resume:") {
 		if err != nil {
 			return c, fmt.Errorf("%v; expected %s", err, syntax)
 		}

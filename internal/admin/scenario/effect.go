@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -46,7 +47,7 @@ func (w *World) carryOut(a rgmanager.Action) {
 			w.rebootHost(a.On)
 		}
 	case rgmanager.Probe, rgmanager.Unfence, rgmanager.Find, rgmanager.Start, rgmanager.Stop, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Stage, rgmanager.Activate,
-		rgmanager.RebootTask:
+		rgmanager.RebootTask, rgmanager.Control:
 		if w.holds(a) {
 			w.stuckActions = append(w.stuckActions, a)
 			return
@@ -127,6 +128,8 @@ func (w *World) end(a rgmanager.Action) {
 		w.step(w.migrated(a))
 	case rgmanager.Convalesce:
 		w.done(a.Op, a.On, h.How("convalesce", a.Service).Do(nil))
+	case rgmanager.Control:
+		w.done(a.Op, a.On, simhost.Hypervisor{Host: h}.Control(context.Background(), strings.TrimPrefix(a.Service, "vm:"), a.Verb))
 	case rgmanager.RebootTask:
 		w.endRebootTask(a)
 	case rgmanager.Stage:
@@ -285,8 +288,9 @@ func (w *World) elapse() error {
 	if len(w.timers) == 0 {
 		return errors.New("no timer is pending")
 	}
-	a := w.timers[0]
-	w.timers = w.timers[1:]
+	i := w.nextTimer()
+	a := w.timers[i]
+	w.timers = slices.Delete(w.timers, i, i+1)
 	w.now += a.For.Milliseconds()
 	w.step(rgmanager.Elapsed{Wait: a.ID, At: w.now})
 	return nil
@@ -301,7 +305,13 @@ func (w *World) lastTry(f rgmanager.Fence) bool {
 // asking the nodes where a service runs, keeps failing and would be retried forever.
 func (w *World) settle() {
 	failed, timersLeft := false, 10*len(w.m.Conf().Nodes)
+	for _, s := range w.m.Conf().Services {
+		if g := s.Guest(); g.ProbesReady() || g.ReadyDelay > 0 {
+			timersLeft++
+		}
+	}
 	for w.broken == nil && timersLeft > 0 {
+		w.reportGuests()
 		switch {
 		case len(w.fences) > 0:
 			f := w.fences[0]

@@ -16,7 +16,6 @@ var healthVerbs = []verb{
 		help: "break a need of one VM or of all VMs on the node: " + strings.Join(simhost.NeedNames(), ", ")},
 	{name: "repair", syntax: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
 	{name: "cpu", syntax: "MODEL NODE [SERVICE]", help: "set the node's CPU model; one VM, or all, use host-passthrough there", run: (*World).setCPU},
-	{name: "pause", syntax: "SERVICE CAUSE", help: "pause the VM; the cause is io, full, watchdog or dead", run: (*World).pause},
 	{name: "guest", syntax: "SERVICE LOAD", run: (*World).setLoad,
 		help: "set the disk load of a running VM: " + strings.Join(simhost.Loads, ", ")},
 	{name: "backoff", silent: true, help: "simulate retries, crash loop delays and resumes, whose timers are otherwise left out",
@@ -75,6 +74,7 @@ func (w *World) setLoad(_ string, a *args) error {
 
 // reportRequests has the owners report what their storage does to the disk requests of guests that are not paused.
 func (w *World) reportRequests() {
+	w.reportGuests()
 	for _, name := range w.m.Names() {
 		r, _ := w.m.Ownership(name)
 		if !r.Started || !w.up.Has(r.Owner) || w.m.Services[name].Frozen {
@@ -91,7 +91,10 @@ func (w *World) reportRequests() {
 	}
 }
 
-func (w *World) pause(_ string, a *args) error {
+func (w *World) pause(v string, a *args) error {
+	if a.words["CAUSE"] == "" {
+		return w.request(v, a)
+	}
 	name, fault := a.services[0], cluster.Fault(a.words["CAUSE"])
 	r, _ := w.m.Ownership(name)
 	switch {

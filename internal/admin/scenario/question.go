@@ -96,7 +96,12 @@ func (w *World) status() string {
 		if len(s.DuplicateOn) > 0 {
 			fmt.Fprintf(&b, " seen on %s", strings.TrimSpace(w.names(s.DuplicateOn)))
 		}
-		if doing := w.m.Activity(s.Name); doing != "" {
+		if s.Booting {
+			b.WriteString(" booting")
+		}
+		if len(s.WaitsFor) > 0 {
+			fmt.Fprintf(&b, " [%s]", cluster.WaitText(s.WaitsFor))
+		} else if doing := w.m.Activity(s.Name); doing != "" {
 			fmt.Fprintf(&b, " [%s]", w.m.Named(doing))
 		}
 		b.WriteString("\n")

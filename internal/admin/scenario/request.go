@@ -70,6 +70,10 @@ var requestVerbs = []verb{
 	{name: "freeze", syntax: "SERVICE [at NODE]", help: "clusvcadm -Z", run: (*World).request},
 	{name: "unfreeze", syntax: "SERVICE [at NODE]", help: "clusvcadm -U", run: (*World).request},
 	{name: "convalesce", syntax: "SERVICE [at NODE]", help: "clusvcadm -c", run: (*World).request},
+	{name: "pause", syntax: "SERVICE [at NODE] [CAUSE]", help: "clusvcadm --pause; with the cause io, full, watchdog or dead, a fault pauses the VM", run: (*World).pause},
+	{name: "resume", syntax: "SERVICE [at NODE]", help: "clusvcadm --resume", run: (*World).request},
+	{name: "reset", syntax: "SERVICE [at NODE]", help: "clusvcadm --reset", run: (*World).request},
+	{name: "force-off", syntax: "SERVICE [at NODE]", help: "clusvcadm --force-off", run: (*World).request},
 	{name: "lock", syntax: "[at NODE]", help: "clusvcadm -l", run: (*World).request},
 	{name: "unlock", syntax: "[at NODE]", help: "clusvcadm -u", run: (*World).request},
 	{name: "maintenance-on", syntax: "[at NODE]", help: "clusvcadm --maintenance on", run: (*World).request},
@@ -155,7 +159,7 @@ func (w *World) fail(v string, a *args) error {
 		return fmt.Errorf("%s is not running", name)
 	}
 	h := w.hosts.Host(r.Owner)
-	programFailed := v == "fail" && (h.Broken(name, "io", "storage", "uplink") || w.m.Fault(name) != "")
+	programFailed := v == "fail" && (h.Broken(name, "io", "storage", "uplink") || w.m.Fault(name) != "" || w.m.Now < w.m.Services[name].ProgramExcusedUntil)
 	if !programFailed {
 		delete(h.Runs, name)
 	}

@@ -128,7 +128,7 @@ func (w *World) value(a *args, kind, key, word string) error {
 		}
 		a.number[key] = n
 	case "OPERATION":
-		if !slices.Contains([]string{"find", "begin", "start", "stop", "migrate", "convalesce", "stage", "activate", "probe", "resume", "fence", "unfence", "hooks", "boot"}, word) {
+		if !slices.Contains([]string{"find", "begin", "start", "stop", "migrate", "convalesce", "stage", "activate", "probe", "resume", "fence", "unfence", "hooks", "boot", "ready", "reset", "pause"}, word) {
 			return fmt.Errorf("unknown operation %q", word)
 		}
 		a.words[key] = word

@@ -33,6 +33,8 @@ type World struct {
 	// lastImage is the image of each VM's latest write.
 	lastImage map[string]string
 
+	BootTime map[string]int64 // by service: the time from the start of a guest until it is ready
+
 	tpmWrites int
 
 	hosts    map[cluster.NodeID]*Host
@@ -55,6 +57,7 @@ type Host struct {
 
 	images    map[string]string // see ImageOf
 	emigrated map[string]bool
+	shutDown  map[string]bool
 	moves     map[string]*diskJournal
 
 	broken map[string][]string // the affected VMs, by broken host resource (a key of `needs`)
@@ -68,9 +71,11 @@ type Run struct {
 	Manual      bool  // started manually, without the cluster's knowledge
 	Health      cluster.Health
 	Job         string // describes its libvirt job, such as a backup
-	Idle        bool   // the guest makes no disk requests
-	Hidden      bool   // its outstanding requests show only in a drain
-	Plain, Deep int    // numbers of status checks so far, without and with status_program
+	Inside      Inside
+	InsideSince int64
+	Idle        bool // the guest makes no disk requests
+	Hidden      bool // its outstanding requests show only in a drain
+	Plain, Deep int  // numbers of status checks so far, without and with status_program
 }
 
 // NewWorld returns a World without hosts. By default, all hosts can reach each other and the time is 0.
@@ -78,7 +83,7 @@ func NewWorld() *World {
 	return &World{
 		Begins: func(*Host, string, *Run) {}, Ends: func(*Host, string) {},
 		Reaches: func(*Host, *Host) bool { return true }, Now: func() int64 { return 0 },
-		Written: map[string]int{}, Content: map[string]int{}, lastImage: map[string]string{},
+		Written: map[string]int{}, Content: map[string]int{}, lastImage: map[string]string{}, BootTime: map[string]int64{},
 		Starts: map[string]int{}, hosts: map[cluster.NodeID]*Host{}, injected: map[operation]Outcome{},
 	}
 }
@@ -89,6 +94,7 @@ func (w *World) Host(id cluster.NodeID) *Host {
 	if h == nil {
 		h = &Host{ID: id, Runs: map[string]*Run{}, Incoming: map[string]int{}, Defined: map[string]bool{}, TPM: map[string]int{}, broken: map[string][]string{}, w: w}
 		h.images, h.emigrated, h.moves = map[string]string{}, map[string]bool{}, map[string]*diskJournal{}
+		h.shutDown = map[string]bool{}
 		w.hosts[id] = h
 	}
 	return h
@@ -132,6 +138,7 @@ func (h *Host) Begin(name string, r Run) {
 		r.Health.OK = true
 	}
 	delete(h.emigrated, name)
+	delete(h.shutDown, name)
 	h.w.Begins(h, name, &r)
 	h.Defined[name], h.Runs[name] = true, &r
 }
@@ -150,6 +157,7 @@ func (h *Host) PowerOff() {
 	clear(h.Runs)
 	clear(h.Incoming)
 	clear(h.emigrated)
+	clear(h.shutDown)
 	clear(h.moves)
 	h.MutedUntil = 0
 }

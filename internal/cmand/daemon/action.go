@@ -31,7 +31,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.changed()
 	case *local.Task:
 		switch e.Action.(type) {
-		case local.Poll, local.ProbeBusy, local.DiskStep, local.CheckReachable, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords, rgmanager.Inquire:
+		case local.Poll, local.ProbeBusy, local.ProbeReady, local.PingGuest, local.DiskStep, local.CheckReachable, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords, rgmanager.Inquire:
 			// These tasks are too frequent to log.
 		default:
 			if !rgmanager.Quiet(e.Action) {

@@ -59,6 +59,7 @@ type Fencer interface {
 // Hypervisor runs this node's VMs (package hypervisor). An error never proves that a VM is not running.
 type Hypervisor interface {
 	vmrecord.Host
+	Guests
 	List(ctx context.Context) ([]cluster.VM, error)
 	VM(ctx context.Context, name string) (m cluster.VM, found bool, err error)
 	// StartFrom starts a VM. Its error matches cluster.ErrUnstarted if nothing was started.

@@ -51,6 +51,9 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	if refusal := x.refuseBusy(ctx, t); refusal != nil {
 		return refusal
 	}
+	if refusal := x.refuseRevived(ctx, t); refusal != nil {
+		return refusal
+	}
 	switch a := t.Action.(type) {
 	case local.ProbeBusy:
 		return x.probeBusy(ctx, a)
@@ -116,6 +119,8 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 		if err := x.Fencer.Evict(ctx, a.Victim); err != nil {
 			x.Warn("cannot evict a node from the cluster", "node", a.Victim, "err", err)
 		}
+	default:
+		return x.executeGuestTask(ctx, t)
 	}
 	return nil
 }
@@ -276,9 +281,14 @@ func (x *Executor) poll(ctx context.Context, a local.Poll, c *conf.Config) rgman
 	}
 	for i := range c.Services {
 		svc := &c.Services[i]
-		polled := svc.VM != nil && seen.Err == nil && cmp.Or(a.VM, svc.Name) == svc.Name
-		if polled && !seen.VMs[svc.Name].Running && x.Hypervisor.Emigrated(ctx, svc.Name) {
+		if polled := svc.VM != nil && cmp.Or(a.VM, svc.Name) == svc.Name; !polled || seen.VMs[svc.Name].Running {
+			continue
+		}
+		if seen.Err == nil && x.Hypervisor.Emigrated(ctx, svc.Name) {
 			seen.Emigrated = append(seen.Emigrated, svc.FullName())
+		}
+		if x.staysOff(ctx, svc) {
+			seen.ShutDown = append(seen.ShutDown, svc.FullName())
 		}
 	}
 	return seen
@@ -411,6 +421,7 @@ func (x *Executor) check(ctx context.Context, a local.Check, t *local.Task) rgma
 	switch {
 	case svc.VM != nil:
 		health, err = x.checkVM(ctx, a, *svc)
+		health.ByGuest = !health.OK && !health.ProgramFailed && x.staysOff(ctx, svc)
 	case x.Services == nil:
 		err = errNoAgents(svc.FullName())
 	default:

@@ -92,11 +92,19 @@ func (c *Core) endHold(id string) {
 
 // Busy describes the hold or the disk move of a VM on this node, or returns "".
 func (c *Core) Busy(service string) string {
-	if mv := c.busy.moves[service]; mv != nil && mv.Active() {
-		return fmt.Sprintf("disk %s is being moved to %s", mv.Disk, mv.To)
+	if move := c.movingDisk(service); move != "" {
+		return move
 	}
 	if i := slices.IndexFunc(c.busy.holds, func(h Hold) bool { return h.Service == service }); i >= 0 {
 		return "it is held by " + c.busy.holds[i].By
+	}
+	return ""
+}
+
+// movingDisk describes the disk move of a VM on this node, or returns "".
+func (c *Core) movingDisk(service string) string {
+	if mv := c.busy.moves[service]; mv != nil && mv.Active() {
+		return fmt.Sprintf("disk %s is being moved to %s", mv.Disk, mv.To)
 	}
 	return ""
 }

@@ -167,7 +167,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 		return // another operation has begun since the check started
 	}
 	c.checks.silent[a.Service] = end.Err != nil
-	end.Health = c.explainPause(a.Service, end.Health)
+	end.Health = c.withHang(a.Service, c.explainPause(a.Service, end.Health))
 	if end.Err == nil && end.Health.OK && end.Health.Partial != c.replica.Manager().Services[a.Service].Partial {
 		c.multicast(rgmanager.Partial{Node: c.local, At: c.timestamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
 			Resources: end.Health.FailedResources, Failure: end.Health.Failure})
@@ -175,7 +175,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	if end.Err == nil && (end.Health.OK || end.Health.ProgramFailed) {
 		c.reportFault(a.Service, t.records[a.Service].Op, end.Health)
 	}
-	if end.Err != nil && c.replica.Manager().Fault(a.Service).OfRequests() {
+	if fault := c.replica.Manager().Fault(a.Service); end.Err != nil && (fault.OfRequests() || fault == cluster.FaultHung) {
 		c.reportFault(a.Service, t.records[a.Service].Op, cluster.Health{}) // the guest may work again
 	}
 	output, text := c.checks.logged[a.Service], end.Health.Detail
@@ -210,7 +210,7 @@ func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	if failure == nil {
 		failure = &cluster.ResourceFailure{Resource: service, Operation: "status", Code: -1, Output: why}
 	}
-	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, Failure: failure})
+	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, ByGuest: h.ByGuest, Failure: failure})
 }
 
 // hasServices reports whether a configuration has services that are not VMs.

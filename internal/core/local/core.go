@@ -58,6 +58,7 @@ type Core struct {
 	rewriteAt                     time.Time // when to retry writing cluster.conf; zero if the file is current
 	pollAt                        time.Time // without quorum, when to check for services that still run; zero if not planned
 	diskEpochAt                   time.Time // earliest time for the next read of the quorum disk
+	readyAt                       time.Time // when to probe the booting guests again; zero if there are none
 	timers                        []timer
 
 	stall     stall
@@ -76,6 +77,8 @@ type Core struct {
 	checks    checks
 	records   vmRecords
 	busy      busyVMs
+	guests    map[string]*guestWatch // by service
+	booting   map[rgmanager.GuestReady]bootProbe
 	codec     *replica.Codec
 	parsed    struct { // caches the parsed configuration while there is no manager
 		text string
@@ -90,7 +93,7 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 		local: self.Node, self: self, now: now, born: now, lag: lag{applied: now}, codec: codec,
 		replica: replica.New(self.replica(), config, codec), pending: map[string]*pendingRequest{},
 		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, polling: map[string]*Task{}, checks: newChecks(),
-		inquiries: map[cluster.NodeID]rgmanager.Op{},
+		inquiries: map[cluster.NodeID]rgmanager.Op{}, guests: map[string]*guestWatch{},
 	}
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}
 	maps.Copy(c.records.stored, self.Records)

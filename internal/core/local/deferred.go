@@ -26,7 +26,7 @@ func (c *Core) defers(e Effect) bool {
 			return true
 		}
 		switch e.Action.(type) {
-		case rgmanager.Start, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Fence, rgmanager.Unfence, rgmanager.Evict:
+		case rgmanager.Start, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Control, rgmanager.Fence, rgmanager.Unfence, rgmanager.Evict:
 			return c.persisting > 0 || c.lags()
 		}
 	}

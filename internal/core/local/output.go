@@ -75,6 +75,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	}
 	if out.Loaded || out.Reset || len(out.Events) > 0 {
 		c.followRecords(out.Events, out.Loaded)
+		c.followBooting()
 	}
 	c.passOn(out)
 	if m := c.replica.Manager(); m != nil && m.ExpectedOverride != c.expected {
@@ -140,6 +141,7 @@ func (c *Core) reset() {
 	clear(c.inquiries)
 	c.probing, c.probeAt, c.timers = nil, time.Time{}, nil
 	clear(c.polling)
+	clear(c.guests)
 	clear(c.checks.running)
 }
 

@@ -37,6 +37,7 @@ type Polled struct {
 	VMs             map[string]cluster.VM // by name; after an error, only the VMs that libvirt did report
 	Services        []string              // the <service>s that may run on this node
 	Emigrated       []string              // the services whose VM another tool has migrated off this node
+	ShutDown        []string              // the services with guest_shutdown="disable" whose guest has powered itself off
 	Err             error
 }
 
@@ -169,7 +170,7 @@ func (c *Core) polled(t *Task, seen Polled) {
 			if vm.State != "" {
 				reason = vm.State + ", " + vm.Reason
 			}
-			c.broken(name, before.Op, cluster.Health{Detail: reason})
+			c.broken(name, before.Op, cluster.Health{Detail: reason, ByGuest: slices.Contains(seen.ShutDown, name)})
 		case vm.InTransition():
 			// The VM does not run here yet.
 		case !m.Expects(c.local, name, vm.Running):

@@ -25,6 +25,7 @@ type rig struct {
 	defs    map[string]rgmanager.Definition
 	slowest map[string]time.Duration // by kind of step
 	seq     uint64
+	guest   cluster.GuestSample // the result of each ping
 }
 
 func newRig(t testing.TB, nodes, vms int) *rig {
@@ -98,6 +99,8 @@ func (r *rig) carryOut(id cluster.NodeID, e Effect) {
 				vms[name[3:]] = cluster.VM{Name: name[3:], Running: true, State: "running"}
 			}
 			ev = Polled{VMs: vms}
+		case PingGuest:
+			ev = GuestPinged{Sample: r.guest}
 		case Check:
 			ev = Checked{Health: cluster.Health{OK: true}}
 		case rgmanager.Find:

@@ -1,9 +1,14 @@
 package local
 
-import "fangnetz/internal/core/rgmanager"
+import (
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
 
 // StopContext is what the executor needs to know about a stop, beyond the manager's action.
 type StopContext struct {
+	// Hung is the sample that has proven the guest hung, or zero.
+	Hung cluster.GuestSample
 	// Cause is the reason for a hard stop, for the history.
 	Cause string
 	// Elsewhere is set if another node may be running the service too.
@@ -15,9 +20,11 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 	if m == nil || m.Services[a.Service] == nil {
 		return StopContext{Cause: "this node is not part of a quorum"}
 	}
-	about := StopContext{Elsewhere: len(m.MayRunOn(a.Service).Without(c.local)) > 0}
+	about := StopContext{Hung: c.hungSample(a.Service), Elsewhere: len(m.MayRunOn(a.Service).Without(c.local)) > 0}
 	switch job := m.Services[a.Service].Job; {
 	case !a.Hard:
+	case a.Forced:
+		about.Cause = "an administrator has asked for it"
 	case a.Guarded && job != nil:
 		about.Cause = job.Why.String()
 	case m.FabricFenced(c.local):

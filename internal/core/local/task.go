@@ -79,10 +79,12 @@ func (c *Core) execute(a rgmanager.Action) {
 		if under := c.work[a.Service]; a.Hard && len(under) > 0 && c.withdraw(under[0]) {
 			c.next(under[0])
 		}
-		if under := c.work[a.Service]; a.Hard && len(under) > 0 { // quorum is lost, so interrupt the running task
+		if under := c.work[a.Service]; a.Hard && len(under) > 0 { // interrupt the running task
 			c.emit(Cancel{Task: under[0]})
 			if polite, ok := under[0].Action.(rgmanager.Stop); ok {
-				under[0].replaced, a.Op = true, polite.Op
+				if under[0].replaced = true; !a.Forced { // a forced stop has a job of its own
+					a.Op = polite.Op
+				}
 			}
 		}
 		c.queue(c.task(a, a.Service))
@@ -90,6 +92,10 @@ func (c *Core) execute(a rgmanager.Action) {
 		c.queue(c.task(a, a.Service))
 	case rgmanager.Convalesce:
 		c.queue(c.task(a, a.Service))
+	case rgmanager.Control:
+		t := c.task(a, a.Service)
+		t.Busy = c.movingDisk(a.Service) // the move alone decides when the guest runs
+		c.queue(t)
 	case rgmanager.Resume:
 		c.queue(c.task(a, a.Service))
 	case rgmanager.Fence:
@@ -226,6 +232,8 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 				ev = nil
 			}
 		}
+	case rgmanager.Control:
+		delete(c.checks.last, a.Service) // the next poll confirms the result
 	case rgmanager.Stage:
 		if a.Text == "" {
 			ev = nil // the task only removed the staged file, and no update waits for its result
@@ -264,6 +272,11 @@ func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 		}
 	case rgmanager.Resume:
 		c.recheck(a.Service)
+	case ProbeReady:
+		c.readyProbed(a, ev)
+	case PingGuest:
+		result, _ := ev.(GuestPinged)
+		c.guestPinged(t, a, result)
 	case ProbeBusy:
 		c.busyProbed(a, ev)
 	case DiskStep:
@@ -325,6 +338,8 @@ func (c *Core) withOrigin(a rgmanager.Action, ev rgmanager.Event) rgmanager.Even
 		case rgmanager.Migrate:
 			ev.Op = a.Op
 		case rgmanager.Convalesce:
+			ev.Op = a.Op
+		case rgmanager.Control:
 			ev.Op = a.Op
 		case rgmanager.Stage:
 			ev.Op = a.Op

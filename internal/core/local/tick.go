@@ -22,7 +22,7 @@ type timer struct {
 // Next returns when Tick must be called next. Any other call can change that time.
 func (c *Core) Next() time.Time {
 	next := c.heartbeatAt
-	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.pollAt, c.isolationDeadline(), c.leaveBy, c.restart.by} {
+	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.pollAt, c.readyAt, c.isolationDeadline(), c.leaveBy, c.restart.by} {
 		if !at.IsZero() && at.Before(next) {
 			next = at
 		}
@@ -66,6 +66,9 @@ func (c *Core) Tick(now time.Time) []Effect {
 	if due(&c.pollAt) && !c.lostAt.IsZero() {
 		c.poll("")
 	}
+	if due(&c.readyAt) {
+		c.probeBooting()
+	}
 	if due(&c.leaveBy) {
 		c.leaveTimedOut()
 	}
@@ -82,6 +85,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.syncDevice()
 		c.confirmStops()
 		c.followBusy()
+		c.pingGuests()
 		c.heartbeatAt = c.nextHeartbeat()
 	}
 	if due(&c.checkAt) {

@@ -59,6 +59,10 @@ type (
 		Guarded bool
 		// IfIdle tells the node to do nothing, and to set Done.Busy, if the VM is busy.
 		IfIdle bool `json:",omitempty"`
+		// IfHung tells the node to do nothing, and to set Done.Unstarted, unless the guest is still hung.
+		IfHung bool `json:",omitempty"`
+		// Forced is set if an administrator has asked for the hard stop.
+		Forced bool `json:",omitempty"`
 		// For lists the nodes to which a guarded stop relocates a running VM. The node asks them to check
 		// themselves, and refuses the stop if none is fit for the VM.
 		For   cluster.NodeIDs `json:",omitempty"`
@@ -151,6 +155,8 @@ type (
 		// Backoff is set for two kinds of timer: the delay before retrying an operation or resuming a paused
 		// VM, and the time that a VM must run to count as stable.
 		Backoff BackoffKind
+		// ReadyTimeout marks the timer of that attribute, for the scenario runner.
+		ReadyTimeout bool `json:",omitempty"`
 	}
 
 	// Depart allows the cmand of a leaving node to exit, because no managed service runs there.

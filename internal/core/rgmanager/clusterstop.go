@@ -191,7 +191,7 @@ func (m *Manager) stopsCluster(id cluster.NodeID) bool {
 }
 
 // stopsLater reports whether a planned stop must stop other services before s. The services that depend on s
-// stop first. VMs also stop first, because they may use s without declaring a dependency, but s does not wait
+// or start after it stop first. VMs also stop first, because they may use s without declaring a dependency, but s does not wait
 // for them if s or one of its dependencies is or contains a VM. Normally s waits only for the VMs on its own
 // node; while the cluster is stopping, it waits for all VMs.
 func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
@@ -204,6 +204,12 @@ func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 	}
 	goes := func(o *service) bool {
 		return slices.ContainsFunc(o.MayRun, func(on cluster.NodeID) bool { return m.Empties(on) && m.mustStop(o, on) })
+	}
+	if m.KnowsGuests() && len(m.sequenced) > 0 {
+		if slices.ContainsFunc(s.successors, func(o *service) bool { return !m.storageHangs(o) && goes(o) }) {
+			return true
+		}
+		needsGuest = needsGuest || m.followsGuest(s, map[*service]bool{})
 	}
 	guest := func(o *service) bool { return o.hasGuest() && (m.mustStop(o, id) || m.Stopping && goes(o)) }
 	dependant := func(o *service) bool { return o.conf.Depend == s.name && !m.storageHangs(o) && goes(o) }

@@ -86,7 +86,7 @@ func (t *dryRun) step(ev Event) { t.take(t.m.Step(ev)) }
 func (t *dryRun) run() {
 	for i := 0; t.reply == nil && i < maxSteps; i++ {
 		if len(t.todo) == 0 {
-			if !t.awaitIdle() {
+			if !t.awaitIdle() && !t.awaitPredecessor() {
 				return
 			}
 			continue
@@ -108,6 +108,27 @@ func (t *dryRun) awaitIdle() bool {
 	return i >= 0
 }
 
+// awaitPredecessor lets a booting VM that delays a start become ready, or else lets a predecessor time out. It reports
+// whether there was one.
+func (t *dryRun) awaitPredecessor() bool {
+	var next Event
+	for _, s := range t.m.sequenced {
+		switch ready, awaited := t.m.AwaitedReady(s.name); {
+		case len(s.delayed()) == 0:
+		case awaited:
+			next = ready
+		case s.booting():
+			next = Elapsed{Wait: s.Boot.Delay}
+		case next == nil && s.Turn.Timer != (Op{}):
+			next = Elapsed{Wait: s.Turn.Timer}
+		}
+	}
+	if next != nil {
+		t.step(next)
+	}
+	return next != nil
+}
+
 func (t *dryRun) take(actions []Action) {
 	for _, a := range actions {
 		switch a := a.(type) {
@@ -115,7 +136,11 @@ func (t *dryRun) take(actions []Action) {
 			if a.ID == t.request.ID {
 				t.reply = &a
 			}
-		case Start, Stop, Migrate, Convalesce:
+		case History:
+			if a.Entry.What == waitEntry {
+				t.Steps = append(t.Steps, a.Entry.Service+" "+a.Entry.Reason)
+			}
+		case Start, Stop, Migrate, Convalesce, Control:
 			// Operations on other services are listed too, because the request caused them.
 			t.Steps = append(t.Steps, t.m.Named(a.String()))
 			if failure := t.failure(a); failure != "" {
@@ -160,6 +185,8 @@ func (t *dryRun) underWay() {
 			t.todo = append(t.todo, t.m.withIncarnation(Migrate{Op: j.Op, On: j.Node, Service: name, To: j.Target}))
 		case convalescing:
 			t.todo = append(t.todo, t.m.withIncarnation(Convalesce{Op: j.Op, On: j.Node, Service: name}))
+		case controlling:
+			t.todo = append(t.todo, t.m.withIncarnation(Control{Op: j.Op, On: j.Node, Service: name}))
 		case finding, settling:
 			for _, id := range j.Awaiting {
 				t.todo = append(t.todo, t.m.withIncarnation(Find{On: id, Services: []FindQuery{{j.Op, name}}}))
@@ -187,6 +214,8 @@ func (t *dryRun) end(a Action) {
 		failure := t.failure(a)
 		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Running: failure != "", Unstarted: failure != ""})
 	case Convalesce:
+		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case Control:
 		t.step(Done{Op: a.Op, Node: a.On, At: now})
 	case RebootTask:
 		t.endRebootTask(a)

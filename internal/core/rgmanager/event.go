@@ -181,6 +181,8 @@ type (
 		Reason string
 		// ProgramFailed is set if the VM is running but its status_program has failed.
 		ProgramFailed bool `json:",omitempty"`
+		// ByGuest is set if the guest has powered itself off.
+		ByGuest bool `json:",omitempty" since:"13"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
@@ -423,7 +425,7 @@ var eventTypes = []Event{
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
-	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{},
+	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

@@ -27,7 +27,8 @@ func (s *service) endsGuest(r remedy) bool { return r != moveAway || !s.migrator
 // justified reports whether the evidence suffices for a remedy.
 func (m *Manager) justified(s *service, r remedy) bool {
 	stopFailed := s.State == cluster.Failed
-	return !s.endsGuest(r) || stopFailed || s.guestFails()
+	hung := r == restartGuest && m.hangs(s)
+	return !s.endsGuest(r) || stopFailed || s.guestFails() || hung
 }
 
 // awaitsEvidence reports whether a VM may be stalled, and would then get a remedy.

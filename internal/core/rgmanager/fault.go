@@ -34,6 +34,14 @@ type Impaired struct {
 
 func (Impaired) kind() string { return "impaired" }
 
+// Since returns the protocol version of the fault, or 0 if all versions have it.
+func (e Impaired) Since() int {
+	if e.Fault == cluster.FaultHung {
+		return featureGuests
+	}
+	return 0
+}
+
 func (e Impaired) String() string {
 	if e.Fault == "" {
 		return fmt.Sprintf("working %s on %d", e.Service, e.Node)
@@ -135,7 +143,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 		return restartGuest, on
 	case m.lostDisks(s, on):
 		r = restartElsewhere
-	case s.Impairment.Fault == cluster.FaultWatchdog && m.ready().Has(on):
+	case (s.Impairment.Fault == cluster.FaultWatchdog || m.hangs(s)) && m.ready().Has(on):
 		return restartGuest, on
 	case m.ownerFault(s):
 		r = moveAway
@@ -196,7 +204,7 @@ func (m *Manager) faultTimedOut(s *service) {
 	case r == fenceOwner:
 		m.begin(s, m.remedyJob(s, job{Kind: stop, Origin: s.MayRun[0], Why: reason.New(whyStopRepeated)}))
 	case r == restartGuest:
-		m.begin(s, m.remedyJob(s, job{Kind: recovery, Origin: s.Owner, Why: reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)}))
+		m.begin(s, m.remedyJob(s, job{Kind: recovery, Origin: s.Owner, Hung: m.hangs(s), Why: reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)}))
 	case !m.begin12(s, m.faultMove):
 		m.prompt(s).fault = true
 	}
@@ -224,9 +232,9 @@ func (m *Manager) remedyJob(s *service, j job) *job {
 }
 
 // destroys reports whether a job's Stop skips the graceful shutdown, because the guest could not perform
-// one.
+// one or an administrator has asked for that.
 func (m *Manager) destroys(s *service) bool {
-	return s.Job.Remedy && (s.Job.Kind == recovery || m.hasProblem(s, s.Job.Node, isStorageFault))
+	return s.Job.Forced || s.Job.Remedy && (s.Job.Kind == recovery || m.hasProblem(s, s.Job.Node, isStorageFault))
 }
 
 // stopRefused ends a job whose Stop did nothing, because the storage of the running VM hangs or no target of
@@ -234,6 +242,9 @@ func (m *Manager) destroys(s *service) bool {
 func (m *Manager) stopRefused(s *service) {
 	m.transition(s, cluster.Started)
 	s.Owner = s.Job.Node
+	if s.Job.Hung {
+		s.Agent = cluster.AgentSilent // so that the owner keeps watching a guest that never answers again
+	}
 	if s.Job.Kind == recovery && s.Backoff.Crashes > 0 {
 		s.Backoff.Crashes-- // avoid counting this crash twice, because the next attempt counts it again
 	}

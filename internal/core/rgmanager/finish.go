@@ -89,7 +89,7 @@ func (m *Manager) nextRequests(s *service) (unwanted bool) {
 	for s.Job == nil && len(s.Queue) > 0 {
 		next := s.Queue[0]
 		s.Queue = s.Queue[1:]
-		unwanted = unwanted || next.Verb == cluster.Stop || next.Verb == cluster.Disable
+		unwanted = unwanted || next.turnsOff()
 		m.request(next)
 	}
 	return unwanted

@@ -21,6 +21,9 @@ func (m *Manager) addJobHistory(s *service, j *job, r cluster.Result, owner clus
 	if j.Kind == locateOnly && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
 		return // the owner is unchanged, and no new duplicate instance was found
 	}
+	if j.Kind == start && len(j.Awaits) > 0 {
+		return // nothing has happened since the entry for the wait
+	}
 	if j.postponed {
 		m.addHistory(cluster.Entry{Service: s.name, What: "postpone", From: owner, To: j.Target, Reason: j.Fault.Summary()})
 		return

@@ -40,6 +40,7 @@ func (a Start) withIncarnation(i uint64) Action       { a.Op.Incarnation = i; re
 func (a Stop) withIncarnation(i uint64) Action        { a.Op.Incarnation = i; return a }
 func (a Migrate) withIncarnation(i uint64) Action     { a.Op.Incarnation = i; return a }
 func (a Convalesce) withIncarnation(i uint64) Action  { a.Op.Incarnation = i; return a }
+func (a Control) withIncarnation(i uint64) Action     { a.Op.Incarnation = i; return a }
 func (a Fence) withIncarnation(i uint64) Action       { a.Op.Incarnation = i; return a }
 func (a StopFencing) withIncarnation(i uint64) Action { a.Op.Incarnation = i; return a }
 func (a Unfence) withIncarnation(i uint64) Action     { a.Op.Incarnation = i; return a }

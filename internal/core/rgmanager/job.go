@@ -21,6 +21,7 @@ const (
 	disable        kind = "disable"          // clusvcadm -d
 	recovery       kind = "recover"          // the service's status check failed
 	convalesce     kind = "convalesce"       // clusvcadm -c
+	control        kind = "control"          // clusvcadm --reset, --pause and --resume
 	leave          kind = "leave"            // the service's node is leaving
 	remove         kind = "remove"           // the service was removed from cluster.conf
 	locateOnly     kind = "look"             // ask all nodes whether they run the service
@@ -33,7 +34,7 @@ const (
 type phase string
 
 const (
-	queued    phase = "queued"    // waits for a slot, then enters the phase job.Then
+	queued    phase = "queued"    // waits for a slot or for job.Awaits, then enters the phase job.Then
 	finding   phase = "finding"   // waits for the nodes to report whether they run the service
 	settling  phase = "settling"  // like finding, but asks only the two nodes of a failed migration
 	starting  phase = "starting"  // waits for Start
@@ -42,6 +43,7 @@ const (
 	migrating phase = "migrating" // waits for Migrate
 
 	convalescing phase = "convalescing" // waits for Convalesce
+	controlling  phase = "controlling"  // waits for Control
 )
 
 // job is the operation in progress on a service. A service has at most one job at a time.
@@ -74,6 +76,13 @@ type job struct {
 	// Remedy is set if the job began because a fault of the running VM, such as lost storage, outlasted
 	// fault_timeout.
 	Remedy bool `json:",omitempty"`
+	// Hung is set if that fault is cluster.FaultHung.
+	Hung bool `json:",omitempty" since:"13"`
+	// Forced is set in the disable of clusvcadm --force-off.
+	Forced bool `json:",omitempty" since:"13"`
+	// Awaits lists the predecessors for which the queued start waits. Waited stays set, because a job waits only once.
+	Awaits []string `json:",omitempty" since:"13"`
+	Waited bool     `json:",omitempty" since:"13"`
 
 	Began Time
 	// From is the service's owner when the job began.
@@ -122,10 +131,13 @@ func (j *job) starts() bool {
 	return false
 }
 
+// inPlace reports whether a requested job says nothing about where its service should run.
+func (j *job) inPlace() bool { return j.Kind == restart || j.Kind == control }
+
 // acts reports whether the job is waiting for Node to complete an operation.
 func (j *job) acts() bool {
 	switch j.Phase {
-	case starting, cleaning, stopping, migrating, convalescing:
+	case starting, cleaning, stopping, migrating, convalescing, controlling:
 		return true
 	}
 	return false
@@ -150,7 +162,7 @@ func (m *Manager) begin(s *service, j *job) {
 	defer m.book(s)
 	if j.Kind != locateOnly {
 		m.setUnmanagedOn(s, 0)
-		s.AwaitsCapacity = nil
+		s.AwaitsCapacity, s.Turn.Over = nil, false
 	}
 	j.Began, j.From = m.Now, s.Owner
 	m.countJob(s, j)
@@ -186,6 +198,8 @@ func (m *Manager) begin(s *service, j *job) {
 		m.migrateOn(s)
 	case convalesce:
 		m.convalesceOn(s)
+	case control:
+		m.controlOn(s)
 	}
 }
 
@@ -233,7 +247,7 @@ func (m *Manager) stopOn(s *service, id cluster.NodeID, st cluster.State) {
 		s.Owner, s.LastOwner = 0, id
 	}
 	s.Job.Node = id
-	if !m.hasSlot(stopSlot, id) {
+	if atOnce := s.Job.Forced && m.node(id).hasReported(); !atOnce && !m.hasSlot(stopSlot, id) {
 		s.Job.Phase, s.Job.Then = queued, stopping
 		m.awaitSlot(s, stopSlot, id)
 		return
@@ -261,7 +275,7 @@ func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
 	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
 	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j),
-		IfIdle: m.KnowsOtherTools() && m.yieldsToBusy(s, j)})
+		IfIdle: m.KnowsOtherTools() && m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced})
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s, %s on %d", j.Kind, j.Phase, j.Node) }

@@ -192,7 +192,7 @@ func (m *Manager) evacuationOver(id cluster.NodeID) {
 // holdFor freezes a service that was stopped for its node's shutdown, if the shutdown policy is freeze.
 // The service then waits for that node to return.
 func (m *Manager) holdFor(id cluster.NodeID, s *service) {
-	unwanted := slices.ContainsFunc(s.Queue, func(r Request) bool { return r.Verb == cluster.Stop || r.Verb == cluster.Disable })
+	unwanted := slices.ContainsFunc(s.Queue, Request.turnsOff)
 	if n := m.node(id); n.Policy == conf.ShutdownFreeze && !unwanted {
 		s.Frozen, s.FrozenUntil = true, id
 		s.Job.addReason(reason.New(whyAwaitsNode, m.nodeName(id)))

@@ -137,7 +137,7 @@ func (m *Manager) located(s *service) {
 		m.freeSlot()
 		m.tryNextNode(s)
 	default:
-		m.startNow(s)
+		m.startInOrder(s)
 	}
 }
 

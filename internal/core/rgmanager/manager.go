@@ -26,6 +26,9 @@ type Manager struct {
 	// `exclusive` list the services with depend= and exclusive=.
 	order, ranked, dependent, exclusive []*service
 	groups                              []*group
+	// sequenced lists the services that Manager.followStartOrder reads, and probedGuests the VMs with a heartbeat or
+	// a condition for readiness.
+	sequenced, probedGuests []*service
 	// ids caches the sorted keys of state.Nodes, and `sorted` their values. If ids is nil, both must be rebuilt.
 	ids    []cluster.NodeID
 	sorted []*node
@@ -135,6 +138,8 @@ func (m *Manager) index() {
 	}
 	m.ledger, m.activeSet = nil, nil
 	m.indexGroups()
+	m.indexStartOrder()
+	m.probedGuests = filter(m.order, func(s *service) bool { return s.guest().Heartbeat || s.guest().ProbesReady() })
 	m.markRetried()
 	m.rank()
 }
@@ -263,12 +268,11 @@ func (m *Manager) apply(ev Event) {
 		m.healthChanged(ev)
 	case FenceChecked, Audited:
 		m.storeTestResults(ev)
-	case Impaired:
-		m.impaired(ev)
 	case Elapsed:
 		m.elapsed(ev)
 	default:
 		m.applyOtherTools(ev)
+		m.applyGuests(ev)
 	}
 }
 

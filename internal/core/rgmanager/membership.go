@@ -350,7 +350,7 @@ func (m *Manager) reassignWork(left cluster.NodeIDs) {
 			continue
 		}
 		w.On = by
-		m.do(w.wait())
+		m.do(w.wait(m.Now))
 	}
 	for _, r := range m.PendingPowerOns {
 		if !continues(r.By) {

@@ -23,6 +23,8 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 		return ""
 	case len(s.DuplicateOn) > 1:
 		return reason.New(whyDuplicateOn, m.names(s.DuplicateOn)).String()
+	case r.Verb.ControlsGuest() && (len(blocked) == 0 || s.conf.VM == nil) && m.controlObstacle(s) != "":
+		return m.controlObstacle(s)
 	case len(blocked) > 0 && !slices.ContainsFunc(blocked, func(id cluster.NodeID) bool { return !m.node(id).isMember() }):
 		return "waiting for the service status from " + m.names(blocked)
 	case len(m.unreportedVoters(s)) > 0:

@@ -35,6 +35,10 @@ func (m *Manager) interrupt(s *service, why reason.Reason) {
 func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 	m.freeSlot()
 	j := s.Job
+	if j.Phase == controlling {
+		m.controlled(s, ev)
+		return
+	}
 	if m.postpone(s, ev) {
 		return
 	}
@@ -64,6 +68,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 		m.noteRelocated(s)
 		m.transition(s, cluster.Started)
 		s.DefinedOn = j.Node
+		m.beginBoot(s)
 		m.setEmigration(s, "")
 		m.finish(s, cluster.Success)
 	case cleaning, stopping:
@@ -256,7 +261,7 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 	case migrating:
 		j.addReason(reason.New(whyRestartedOn, m.nodeName(j.Node)))
 		m.migrated(s, Done{Op: j.Op, Node: j.Node, Error: "cmand was restarted"})
-	case convalescing:
+	case convalescing, controlling:
 		m.interrupt(s, reason.New(whyRestarted))
 	}
 }

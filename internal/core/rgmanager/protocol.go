@@ -35,6 +35,9 @@ func (m *Manager) speak(protocol int) {
 		m.forgetOtherTools()
 	}
 	m.downgradeAudits()
+	if !m.KnowsGuests() {
+		m.forgetGuests()
+	}
 	if m.protocol < featureAbsence {
 		m.LapsedInPlace = false
 		for _, id := range m.nodeIDs() {

@@ -140,7 +140,7 @@ func (m *Manager) attemptObstacle(s *service) reason.Reason {
 // `joined` lists the untried nodes that have become available during the job.
 func (m *Manager) afterJob(s *service, j *job, joined cluster.NodeIDs) {
 	m.movesDue = m.movesDue || j.Request != nil // the request may have made room
-	if j.Request != nil && j.Kind != restart {
+	if j.Request != nil && !j.inPlace() {
 		joined = nil // an administrator has chosen the service's node
 	}
 	if m.protocol < featureMovePass {

@@ -19,7 +19,7 @@ func (m *Manager) broken(ev Broken) {
 		s.LastOp != ev.Op || s.Frozen || !m.node(ev.Node).hasReported() {
 		return
 	}
-	if ev.ProgramFailed && m.excusesProgram(s) {
+	if ev.ProgramFailed && (m.Now < s.ProgramExcusedUntil || m.excusesProgram(s)) {
 		return
 	}
 	if j := s.Job; j != nil {
@@ -29,6 +29,11 @@ func (m *Manager) broken(ev Broken) {
 		// The job was still waiting for a slot, and the service that it would move has failed.
 		m.finish(s, cluster.Failure)
 		m.later(func() { m.broken(ev) })
+		return
+	}
+	if m.staysOff(s, ev) {
+		m.note(ev.Node, "notice", "Disabling %s: %s", s.name, reason.New(whyGuestShutdown))
+		m.begin(s, &job{Kind: disable, Origin: ev.Node, Why: reason.New(whyGuestShutdown)})
 		return
 	}
 	m.failed(s, ev.Node, ev.Failure)

@@ -59,6 +59,11 @@ func (m *Manager) request(r Request) {
 		m.replyNow(&r, cluster.NoService, 0, "")
 	case !m.Quorate:
 		m.replyNow(&r, cluster.NoQuorum, 0, "")
+	case s.waits():
+		m.withdrawStart(s)
+		m.request(r)
+	case m.cutsShort(r, s):
+		m.cutShort(r, s)
 	case s.Job != nil && s.Job.Kind == relocate && (r.Verb == cluster.Enable || r.Verb == cluster.Relocate):
 		m.replyNow(&r, cluster.Deadlock, 0, "")
 	case s.Job != nil && s.Job.Kind == relocate:
@@ -74,7 +79,7 @@ func (m *Manager) request(r Request) {
 			if d := m.node(old.Drain).Drain; d != nil {
 				delete(d.Failed, r.Service) // the outcome of the new job decides the drain's result
 			}
-			if next.Kind == restart { // the service is moved after the restart
+			if next.inPlace() { // the service is moved afterwards
 				next.Joined = old.Joined.With(old.Target)
 			}
 			m.begin(s, next)
@@ -130,6 +135,9 @@ func (m *Manager) ownerFor(r Request, s *service, result cluster.Result) cluster
 
 // plan returns the job for a request, or nil and the result code if there is no job to run.
 func (m *Manager) plan(r Request, s *service) (*job, cluster.Result) {
+	if m.controls(r, s) {
+		return m.planControl(r, s)
+	}
 	switch r.Verb {
 	case cluster.Stop, cluster.Disable:
 		return m.planStop(r, s)

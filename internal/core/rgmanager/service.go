@@ -39,6 +39,8 @@ type configured struct {
 	group   *group // the anti-affinity group, or nil
 	retried bool   // failed starts are retried; see Manager.markRetried
 	removed bool   // deleted from cluster.conf, but not yet known to be stopped
+
+	successors []*service // the services that start after this one
 }
 
 // wanted holds the settings of a service that an administrator makes, or that a policy makes on the
@@ -70,6 +72,10 @@ type observed struct {
 	Impairment impairment `json:",omitzero"`
 	// Busy is why planned moves of the started VM wait. See busy.go.
 	Busy string `json:",omitempty" since:"13"`
+	// Agent is the state of the started VM's guest agent. It tells the next cmand that the agent has answered.
+	Agent cluster.AgentState `json:",omitempty" since:"13"`
+	// ProgramExcusedUntil is how long the status_program of the started VM may fail after a reset or a resume.
+	ProgramExcusedUntil Time `json:",omitempty" since:"13"`
 	// DiskMove is the latest disk move. It is replaced, and never modified.
 	DiskMove *cluster.DiskMove `json:",omitempty" since:"13"`
 	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,
@@ -118,6 +124,9 @@ type activity struct {
 	// Backoff counts recent failures. FaultTimer is the timer for fault_timeout.
 	Backoff    backoff `json:",omitzero"`
 	FaultTimer Op      `json:",omitzero"`
+	// Boot and Turn are the service's part in the start order.
+	Boot boot      `json:",omitzero" since:"13"`
+	Turn startTurn `json:",omitzero" since:"13"`
 }
 
 // flags returns the flags that clustat shows.

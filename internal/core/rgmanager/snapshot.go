@@ -53,7 +53,7 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 	m.actions, m.finds = nil, nil
 	for _, op := range slices.Sorted(maps.Keys(m.Timers)) {
 		if w := m.Timers[op]; w.On == local {
-			m.do(w.wait())
+			m.do(w.wait(m.Now))
 		}
 	}
 	for _, id := range m.nodeIDs() {

@@ -23,14 +23,23 @@ type timer struct {
 	Node cluster.NodeID
 	// Service is set instead of Node for a timer that Manager.supervise manages.
 	Service string `json:",omitempty"`
+	// Until is set for a timer that another member continues instead of restarting it.
+	Until Time `json:",omitempty" since:"13"`
 }
 
-func (w *timer) wait() Wait {
+func (w *timer) remaining(now Time) time.Duration {
+	if w.Until == 0 {
+		return w.For
+	}
+	return min(w.For, time.Duration(max(0, w.Until-now))*time.Millisecond)
+}
+
+func (w *timer) wait(now Time) Wait {
 	kind := backoffKinds[w.Purpose]
 	if w.Purpose == inquiryTimer { // an endless retry, like that of a start
 		kind = UntilAttempt
 	}
-	return Wait{ID: w.Op, On: w.On, For: w.For, Backoff: kind}
+	return Wait{ID: w.Op, On: w.On, For: w.remaining(now), Backoff: kind, ReadyTimeout: w.Purpose == readyTimer}
 }
 
 // purpose identifies what a timer is for. In the comments below, "the node" is timer.Node.
@@ -58,6 +67,9 @@ const (
 	busyDrainTimer purpose = "busy drain" // busy_timeout; owned by node.Drain
 	busyLeaveTimer purpose = "busy leave" // how long a leaving node waits for busy VMs
 
+	readyTimer      purpose = "ready"       // ready_timeout; owned by service.Turn
+	readyDelayTimer purpose = "ready delay" // ready_delay; owned by service.Boot
+
 	retryTimer   purpose = "retry"   // the pause before a stopped service is started again
 	resumeTimer  purpose = "resume"  // the pause before a paused VM is resumed
 	resumedTimer purpose = "resumed" // resumeTime, after which a working VM's count of resumes is reset
@@ -77,10 +89,15 @@ func (m *Manager) startTimer(d time.Duration, p purpose, id cluster.NodeID) Op {
 	return m.addTimer(&timer{For: d, Purpose: p, Node: id})
 }
 
+// startDeadline starts a timer for a service that the loss of a member does not extend.
+func (m *Manager) startDeadline(s *service, p purpose, d time.Duration) Op {
+	return m.addTimer(&timer{For: d, Purpose: p, Service: s.name, Until: m.Now + d.Milliseconds()})
+}
+
 func (m *Manager) addTimer(w *timer) Op {
 	w.Op, w.On = m.nextOp(), m.lowestMember()
 	m.Timers[w.Op.N] = w
-	m.do(w.wait())
+	m.do(w.wait(m.Now))
 	return w.Op
 }
 
@@ -99,10 +116,12 @@ func (m *Manager) keepTimer(s *service, op *Op, p purpose, d time.Duration) {
 	}
 }
 
-// cancelTimers cancels the timers that Manager.supervise manages for a service.
+// cancelTimers cancels the timers of a service.
 func (m *Manager) cancelTimers(s *service) {
 	m.keepTimer(s, &s.Backoff.Timer, "", 0)
 	m.keepTimer(s, &s.FaultTimer, "", 0)
+	m.keepTimer(s, &s.Turn.Timer, "", 0)
+	m.endBoot(s)
 }
 
 // timerRuns reports whether a timer with purpose p is running for a node.
@@ -168,6 +187,10 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.endProbation(w.Node)
 	case evictTimer:
 		m.spare(w.Node, "it is still a member after its eviction")
+	case readyTimer:
+		m.turnOver(m.Services[w.Service])
+	case readyDelayTimer:
+		m.becomeReady(m.Services[w.Service])
 	case retryTimer, resumeTimer, resumedTimer, stableTimer:
 		m.backoffElapsed(m.Services[w.Service], w.Purpose)
 	case faultTimer, storageTimer, deadTimer, overdueTimer:

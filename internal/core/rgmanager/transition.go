@@ -32,7 +32,7 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	}
 	m.markActive(s)
 	if to != s.State {
-		s.Impairment = impairment{}
+		s.Impairment, s.Agent, s.ProgramExcusedUntil = impairment{}, "", 0
 		s.endBusy()
 	}
 	switch s.State = to; to {

@@ -13,6 +13,8 @@ import (
 func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 	s := m.Services[name]
 	switch {
+	case s != nil && s.waits() && m.node(id).hasReported():
+		return !running
 	case s == nil || s.Job != nil || !m.Quorate || !m.node(id).hasReported():
 		return true
 	case s.DuplicateOn.Has(id), running && s.Emigration != "":
@@ -35,6 +37,9 @@ func (m *Manager) unexpectedState(ev UnexpectedState) {
 	s := m.Services[ev.Service]
 	if emigrates := ev.Emigrated && m.MissesEmigration(ev.Service); !emigrates && m.Expects(ev.Node, ev.Service, ev.Running) {
 		return
+	}
+	if s.waits() {
+		m.withdrawStart(s)
 	}
 	if ev.Running {
 		if s.State == cluster.Disabled && !s.MayRun.Has(ev.Node) {

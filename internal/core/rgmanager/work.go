@@ -57,6 +57,7 @@ func (m *Manager) finishStep() {
 		m.enforceDependencies()
 		m.useFreedCapacity()
 		m.reconcileMoves()
+		m.followStartOrder()
 		if len(m.work) > 0 {
 			continue
 		}

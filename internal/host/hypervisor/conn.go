@@ -14,6 +14,7 @@ import (
 const (
 	maxCalls        = 32 // concurrent calls; each holds a thread while libvirtd hangs
 	maxMonitorCalls = 2  // concurrent QEMU queries; each holds a libvirtd worker while QEMU hangs
+	maxAgentCalls   = 4  // concurrent pings; each holds a libvirtd worker while its guest is silent
 	maxIdle         = 4  // connections kept for later calls
 )
 
@@ -60,7 +61,9 @@ type conn struct {
 	state *conn
 	// monitor is a separate pool with its own call slots, for queries that libvirtd passes on to QEMU.
 	monitor *conn
-	pidDir  string // directory of the QEMU PID files; empty if unknown
+	// agent is a separate pool for the pings of guest agents.
+	agent  *conn
+	pidDir string // directory of the QEMU PID files; empty if unknown
 
 	asked gate // allows one query at a time per VM name; the key "" is for lists of all VMs
 
@@ -73,6 +76,7 @@ func newConn(uri string, l limits) *conn {
 	state := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls), reusesSlots: true}
 	monitor := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxMonitorCalls)}
 	c := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls), state: state, monitor: monitor}
+	c.agent = &conn{uri: uri, limits: l, calls: make(chan struct{}, maxAgentCalls)}
 	if uri == "qemu:///system" || uri == "qemu+unix:///system" {
 		c.pidDir = statusDir
 	}
@@ -88,6 +92,7 @@ func (c *conn) Close() {
 	if c.state != nil {
 		c.state.Close()
 		c.monitor.Close()
+		c.agent.Close()
 	}
 }
 

@@ -63,6 +63,7 @@ type Host struct {
 	startNotes sync.Map // by VM name: the set of messages noted since its last successful start
 	diskErrors sync.Map // by VM name: the cluster.Health of a VM that an I/O error has paused
 	disks      diskWatch
+	shutdowns  shutdowns
 	refused    sync.Map // by VM name: the time at which disabling autostart last failed
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil

@@ -15,11 +15,16 @@ import (
 // timeout svc.VM.DeepTimeout. The error contains the exit status and the last line of output. It names the
 // program but omits the arguments, which may contain a password.
 func askProgram(ctx context.Context, svc conf.Service) error {
+	return runCheck(ctx, svc, "status_program", svc.VM.StatusProgram)
+}
+
+// runCheck is like askProgram for the command of any attribute.
+func runCheck(ctx context.Context, svc conf.Service, attribute, command string) error {
 	limit := orDefault(svc.VM.DeepTimeout, deepTimeout)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	cmd := exec.Command("bash", "-c", runProgram)
-	cmd.Env = append(os.Environ(), programVariable+"="+svc.VM.StatusProgram, "OCF_CHECK_LEVEL=10", "OCF_RESKEY_name="+svc.Name,
+	cmd.Env = append(os.Environ(), programVariable+"="+command, "OCF_CHECK_LEVEL=10", "OCF_RESKEY_name="+svc.Name,
 		"OCF_RESOURCE_TYPE="+svc.Type, "OCF_RESOURCE_INSTANCE="+svc.FullName())
 	out := proc.Tail(200)
 	cmd.Stdout, cmd.Stderr = out, out
@@ -30,11 +35,11 @@ func askProgram(ctx context.Context, svc conf.Service) error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("status_program %q timed out after %v", svc.VM.ProgramName(), limit)
+		return fmt.Errorf("%s %q timed out after %v", attribute, conf.ProgramName(command), limit)
 	case lastLine != "":
-		return fmt.Errorf("status_program %q: %v: %s", svc.VM.ProgramName(), err, lastLine)
+		return fmt.Errorf("%s %q: %v: %s", attribute, conf.ProgramName(command), err, lastLine)
 	}
-	return fmt.Errorf("status_program %q: %v", svc.VM.ProgramName(), err)
+	return fmt.Errorf("%s %q: %v", attribute, conf.ProgramName(command), err)
 }
 
 // programVariable is the environment variable that passes the command to the shell. A command line would

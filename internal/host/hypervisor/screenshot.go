@@ -8,6 +8,11 @@ import (
 	"image/jpeg"
 	"image/png"
 	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
 
 	"libvirt.org/go/libvirt"
 )
@@ -31,6 +36,35 @@ func (h *Host) Screenshot(ctx context.Context, name string) ([]byte, error) {
 		}
 		return shrinkImage(image)
 	})
+}
+
+// keptScreenshots is how many screenshots of one VM a node keeps.
+const keptScreenshots = 5
+
+// KeepScreenshot saves the screen of a running domain in the state directory, and returns the file.
+func (h *Host) KeepScreenshot(ctx context.Context, name string) (string, error) {
+	image, err := h.Screenshot(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(h.stateDir, "screenshots", "vm:"+name)
+	return onStorage(ctx, h, dir, func() (string, error) { return keepImage(dir, image, time.Now()) })
+}
+
+// keepImage adds an image to a directory, and deletes the oldest ones.
+func keepImage(dir string, image []byte, now time.Time) (string, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	older, _ := os.ReadDir(dir) // the write reports a broken directory
+	for _, e := range older[:max(0, len(older)+1-keptScreenshots)] {
+		os.Remove(filepath.Join(dir, e.Name()))
+	}
+	file := filepath.Join(dir, now.UTC().Format("20060102T150405Z.")+strings.TrimPrefix(http.DetectContentType(image), "image/"))
+	if err := os.WriteFile(file, image, 0o600); err != nil {
+		return "", err
+	}
+	return file, nil
 }
 
 // streamReader adapts a libvirt stream to io.Reader.

@@ -5,7 +5,9 @@ import (
 	"image"
 	"image/png"
 	"math/rand/v2"
+	"os"
 	"testing"
+	"time"
 )
 
 func TestScreenshotIsBounded(t *testing.T) {
@@ -22,5 +24,17 @@ func TestScreenshotIsBounded(t *testing.T) {
 	}
 	if _, err := shrinkImage(large.Bytes()[:maxScreenshot+1]); err == nil {
 		t.Error("shrinkImage accepts a truncated image")
+	}
+}
+
+func TestOnlyTheNewestScreenshotsAreKept(t *testing.T) {
+	dir := t.TempDir()
+	for i := range int64(keptScreenshots + 2) {
+		if _, err := keepImage(dir, []byte("\x89PNG\r\n\x1a\n"), time.Unix(i, 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if kept, _ := os.ReadDir(dir); len(kept) != keptScreenshots || kept[0].Name() != "19700101T000002Z.png" {
+		t.Errorf("kept %v; want all but the first two", kept)
 	}
 }

@@ -135,6 +135,7 @@ func acceptsShutdown(m cluster.VM) bool {
 func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Duration) error {
 	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
+	h.shutdowns.update(name, func(end *runEnd) { end.requested = true })
 	var suspended atomic.Bool
 	request := domainCall(name, func(d *libvirt.Domain) (err error) {
 		if suspended.Load() {

@@ -105,6 +105,7 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 	if err != nil {
 		return err
 	}
+	defer h.shutdowns.forget()
 	emit(cluster.VMEvent{Refresh: true})
 	reading := map[string]chan struct{}{} // by VM name; closed when its latest event has been delivered
 	incoming := map[string]bool{}         // the VMs that have not run since a migration to this host began
@@ -153,6 +154,7 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 // noteEvent completes a change from its event. It saves the reason for a stop, because libvirt forgets a stopped
 // transient domain.
 func (h *Host) noteEvent(ch *change, e *libvirt.DomainEventLifecycle) {
+	h.shutdowns.noteEvent(ch.name, e)
 	switch e.Event {
 	case libvirt.DOMAIN_EVENT_STOPPED:
 		ch.stopped = stoppedReason(e.Detail)

@@ -26,3 +26,12 @@ func (a AgentState) Describe() string {
 	}
 	return string(a)
 }
+
+// GuestSample is the result of one ping of a guest agent. The zero value shows nothing, as for a paused guest.
+type GuestSample struct {
+	// Agent is AgentSilent for any ping that has timed out, and never AgentConnected.
+	Agent AgentState
+	// Activity changes with each disk request, each sent packet and each new QEMU. It is set only for a silent agent,
+	// and only if nothing on the host can explain the silence.
+	Activity string
+}

@@ -14,11 +14,14 @@ const (
 	FaultErrors    Fault = "errors"    // running, but its disk requests fail
 	FaultStalled   Fault = "stalled"   // running, but a disk request stays outstanding
 	FaultSilent    Fault = "silent"    // running; a disk completes no requests, and it is unknown whether it has any
+	FaultHung      Fault = "hung"      // running, but its agent, disks and network are silent
 	FaultSuspended Fault = "suspended" // paused by an administrator; the cluster only shows it
 )
 
-// IsFailure reports whether a guest with this fault is known to have failed.
-func (f Fault) IsFailure() bool { return f != "" && f != FaultSilent && f != FaultSuspended }
+// IsFailure reports whether a guest with this fault is known to have failed, whatever the state of its node.
+func (f Fault) IsFailure() bool {
+	return f != "" && f != FaultSilent && f != FaultSuspended && f != FaultHung
+}
 
 // OfRequests reports whether the fault is an answer to a DiskQuery.
 func (f Fault) OfRequests() bool { return f == FaultErrors || f == FaultStalled || f == FaultSilent }

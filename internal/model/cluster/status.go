@@ -1,6 +1,9 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Status is everything that clustat shows, as one node's cmand sees it. It is the response to GET
 // /v1/status.
@@ -167,6 +170,9 @@ type Service struct {
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`
 }
+
+// WaitText describes Service.WaitsFor.
+func WaitText(predecessors []string) string { return "waits for " + strings.Join(predecessors, ", ") }
 
 // NotReady is the reason why a VM cannot start on a node.
 type NotReady struct {

@@ -36,6 +36,8 @@ type Health struct {
 	Active bool
 	// ProgramFailed is set if the VM is running and OK is false only because its status_program failed.
 	ProgramFailed bool
+	// ByGuest is set if OK is false because the guest has powered itself off.
+	ByGuest bool
 	// Failure identifies the failed resource if OK is false or the service has just become Partial. If it
 	// is nil, Detail describes the failure.
 	Failure *ResourceFailure

@@ -6,7 +6,7 @@ import "github.com/beevik/etree"
 // secret.
 const outlineAttributes = "name ref address agent label config_version nodeid votes two_node expected_votes witness " +
 	"clean_start skip_undefined disabled max_starts max_stops max_migrations placement memory_reserve memory_overcommit " +
-	"ordered restricted nofailback priority domain autostart exclusive recovery max_restarts depend " +
+	"ordered restricted nofailback priority domain autostart exclusive recovery max_restarts depend after ready ready_delay ready_timeout " +
 	"anti_affinity anti_affinity_strict fault_timeout fault_fencing failback_delay __independent_subtree SID InstanceName"
 
 // Outline returns the file reduced to its elements and the outlineAttributes, without comments or text.

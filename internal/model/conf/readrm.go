@@ -196,7 +196,11 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 		seen[full] = e
 		c.Services = append(c.Services, svc)
 	}
+	r.checkServices(c, seen)
+}
 
+// checkServices checks what the services say about each other and about domains. `seen` has their elements by full name.
+func (r *reader) checkServices(c *Config, seen map[string]*etree.Element) {
 	r.checkAntiAffinity(c, seen)
 	r.checkStartOrder(c, seen)
 	domains := map[string]bool{"": true}

@@ -239,7 +239,7 @@ var vmAttributes = []Attribute{
 	{"migrate_auto_converge", YesNo, "", "yes", "Throttle the CPUs of a guest that changes its memory too quickly for a live migration.", Extension},
 	{"fault_timeout", Number, "s", "", "Overrides fault_timeout of the rm element for this VM. 0 means never.", Extension},
 	{"ready", "started|agent", "", "started", "When the VM is ready for the services that start after it: when QEMU runs, or when its guest agent has connected.", Extension},
-	{"ready_program", Text, "", "", "Shell command that the VM's node repeats every second after a start. The VM is ready when it succeeds. It replaces the condition of ready.", Extension},
+	{"ready_program", Text, "", "", "Shell command that the VM's node repeats twice a second after a start. The VM is ready when it succeeds. It replaces the condition of ready.", Extension},
 	{"ready_delay", Number, "s", "0", "Additional time until the VM counts as ready.", Extension},
 	{"ready_timeout", Number, "s", "300", "Longest time for which this VM delays the services that start after it, including ready_delay. A VM that is not ready by then keeps running.", Extension},
 	{"heartbeat", "none|agent", "", "none", "With agent, the guest counts as hung if its connected guest agent stops answering, and it uses neither its disks nor the network for 60 s. It is restarted after fault_timeout.", Extension},

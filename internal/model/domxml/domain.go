@@ -35,6 +35,7 @@ type Domain struct {
 			Template string `xml:"template,attr"`
 		} `xml:"varstore"`
 	} `xml:"os"`
+	OnReboot     string       `xml:"on_reboot"`
 	CPU          cpu          `xml:"cpu"`
 	HugePages    *hugePages   `xml:"memoryBacking>hugepages"`
 	MemorySource typed        `xml:"memoryBacking>source"`
