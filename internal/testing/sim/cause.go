@@ -49,6 +49,9 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	if m != nil {
 		s.askedFor(m).stop = s.now
 	}
+	if s.hasOwnCause(a) {
+		return
+	}
 	if a.Hard {
 		s.checkHardStop(h, a)
 	}

@@ -42,6 +42,7 @@ type checks struct {
 	planned     plannedStops
 	reboots     reboots
 	rolling     rolling
+	guests      guests
 
 	rules
 	causes
@@ -62,7 +63,8 @@ func newChecks() checks {
 		exits: map[member]cluster.Reason{}, activeConfigs: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
-		planned: plannedStops{stopDurations: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState()}
+		planned: plannedStops{stopDurations: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState(),
+		guests: guests{waitingSince: map[rgmanager.Op]int64{}, poweredOff: map[string]bool{}}}
 }
 
 func (s *Sim) fail(invariant, format string, args ...any) {
@@ -228,6 +230,7 @@ func (s *Sim) checkPeriodically() {
 	s.outlived()
 	s.rested()
 	s.checkRecovery()
+	s.checkWaits()
 	s.checkYield()
 	s.checkRecordsAvailable()
 	s.timed()

@@ -31,6 +31,7 @@ func (s *Sim) do(c scenario.Command) {
 	}
 	s.roll(o)
 	s.useTool(o)
+	s.playGuest(o)
 	switch o.verb {
 	case "cut":
 		s.topology()
@@ -76,6 +77,10 @@ func (s *Sim) do(c scenario.Command) {
 			}
 		}
 	case "pause":
+		if len(o.args) == 1 {
+			s.request(o.at, cluster.Pause, o.svc, 0, false)
+			break
+		}
 		for _, h := range s.hosts {
 			h.pause(o.svc, cluster.Fault(o.args[1]))
 		}
@@ -85,7 +90,8 @@ func (s *Sim) do(c scenario.Command) {
 		s.update(o.at, o.args, o.nodes)
 	case "drain", "undrain":
 		s.request(o.at, cluster.Verb(o.verb), "", o.at.ID, false)
-	case "enable", "disable", "stop", "restart", "relocate", "migrate", "freeze", "unfreeze", "convalesce", "lock", "unlock", "maintenance-on", "maintenance-off":
+	case "enable", "disable", "stop", "restart", "relocate", "migrate", "freeze", "unfreeze", "convalesce", "lock", "unlock", "maintenance-on", "maintenance-off",
+		"resume", "reset", "force-off":
 		s.request(o.at, cluster.Verb(o.verb), o.svc, o.target, false)
 	}
 }

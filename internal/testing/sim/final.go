@@ -138,9 +138,10 @@ func (s *Sim) shouldRun(about subject) bool {
 	return true
 }
 
-// mayBeDisabled reports whether a request or the recovery policy can have disabled a service.
+// mayBeDisabled reports whether a request, the guest or the recovery policy can have disabled a service.
 func (s *Sim) mayBeDisabled(c *conf.Service) bool {
-	return s.everRequested(c.FullName(), cluster.Disable) || strings.Contains(c.Recovery, "disable")
+	byGuest := c.Guest().StaysOff && s.guests.poweredOff[c.FullName()]
+	return s.everRequested(c.FullName(), cluster.Disable) || byGuest || strings.Contains(c.Recovery, "disable")
 }
 
 // runsOn returns the nodes on which a service really runs.

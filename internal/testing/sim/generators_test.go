@@ -19,7 +19,12 @@ type scheduleGenerator struct {
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "random", schedule: New, share: 9},
+	{name: "random", schedule: New, share: 7},
+	{name: "guests", schedule: NewGuests, share: 5, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`it no longer delays`),
+		regexp.MustCompile(`Recovering .*the guest is hung`),
+		regexp.MustCompile(`the guest has shut itself down`),
+	}},
 	{name: "tools", schedule: NewOtherTools, share: 5, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`disk move of .*: ended$`),
 		regexp.MustCompile(`busy .*: it is held by`),
@@ -27,13 +32,13 @@ var generators = []scheduleGenerator{
 	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},
-	{name: "services", schedule: NewServices, share: 8},
+	{name: "services", schedule: NewServices, share: 7},
 	{name: "faults", schedule: NewFaults, share: 7},
 	{name: "probes", schedule: NewProbes, share: 3, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`impaired .*its disk requests fail`),
 		regexp.MustCompile(`impaired .*idle or stalled`),
 	}},
-	{name: "maintenance", schedule: NewMaintenance, share: 9},
+	{name: "maintenance", schedule: NewMaintenance, share: 7},
 	{name: "outages", schedule: newOutage, share: 7},
 	{name: "device", schedule: NewDevice, share: 7},
 	{name: "witness", schedule: NewWitness, share: 6, reaches: []*regexp.Regexp{

@@ -46,6 +46,7 @@ func (p *process) begin(t *local.Task) {
 	case rgmanager.Start:
 		s.taskBegun(p, a.Service, "start")
 		s.startBegun(p, a.Service)
+		s.checkStartOrder(p, a.Service)
 		s.placed(p, a.Service, h.ID, true)
 		d = between(h.rng, 100, 3000)
 	case rgmanager.Stop:
@@ -57,7 +58,7 @@ func (p *process) begin(t *local.Task) {
 			s.taskBegun(p, a.Service, "stop")
 			s.checkStopOrder(p, a)
 			d = between(h.rng, 100, 4000) + s.planned.stopDurations[a.Service]
-		} else {
+		} else if !s.hasOwnCause(a) {
 			s.checkDestroyed(h, a.Service, "its node is told to")
 		}
 		if o.admitted = p.admitsStop(a); !o.admitted { // the guest is not asked to shut down
@@ -86,6 +87,9 @@ func (p *process) begin(t *local.Task) {
 		d = between(h.rng, 1, 50)
 	case rgmanager.RebootTask:
 		d = p.rebootTaskBegun(a)
+	case rgmanager.Control:
+		s.taskBegun(p, a.Service, string(a.Verb))
+		d = between(h.rng, 1, 500)
 	case local.DiskStep:
 		d = p.diskStepBegun(a)
 	case local.CheckReachable:
@@ -227,6 +231,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 	if h.s.set.agents != "" {
 		executor.Services = services{simhost.Agents{Host: h.Host}, h.rng}
 	}
+	defer h.s.checkGuestTask(h, o.task.Action)()
 	end := executor.Execute(ctx, o.remainder())
 	h.s.taskPerformed(o, end)
 	return end

@@ -18,10 +18,7 @@ import (
 func NewOtherTools(seed uint64) *Schedule {
 	r := rand.New(rand.NewPCG(seed, 66))
 	p := pick(r, New, New, NewFaults, NewDevice, NewWitness, NewMaintenance, NewRolling, NewHistory)(seed)
-	// These commands promise that nothing else happens.
-	if slices.ContainsFunc(p.Commands, func(c Command) bool {
-		return slices.Contains([]string{"spared", "runs", "planned", "rebooted"}, c.Verb)
-	}) {
+	if p.promisesCalm() {
 		p = New(seed)
 	}
 	if r.IntN(2) == 0 { // with fewer faults, the moves get further
@@ -52,6 +49,13 @@ func NewOtherTools(seed uint64) *Schedule {
 		p.add(at+between(r, 20_000, 40_000), "undrain at "+g.node())
 	}
 	return p
+}
+
+// promisesCalm reports whether a command of the schedule promises that nothing else happens.
+func (p *Schedule) promisesCalm() bool {
+	return slices.ContainsFunc(p.Commands, func(c Command) bool {
+		return slices.Contains([]string{"spared", "runs", "planned", "rebooted"}, c.Verb)
+	})
 }
 
 // toolUser is what other tools have begun on a host since its boot.
@@ -153,7 +157,7 @@ func (p *process) ambush(service, fault string) {
 			effects, _ := p.core.AbortDiskMove(s.time(), service, "aborted by root")
 			return effects
 		})
-	case "stop", "crash":
+	case "stop", "crash", "resume", "force-off":
 		do(fault, service, "at", node)
 	case "cut":
 		do(fault, node)

@@ -95,9 +95,10 @@ func (s *Sim) checkStopOrder(p *process, a rgmanager.Stop) {
 	if h.Runs[a.Service] == nil || !leaving || s.hasFault(h) {
 		return
 	}
-	independent := !isVM(a.Service) && m.Conf().Service(a.Service).Depend == ""
+	independent := !isVM(a.Service) && m.Conf().Service(a.Service).Depend == "" && len(m.Conf().Service(a.Service).After) == 0
 	for _, name := range h.Names() {
-		if m.Conf().Service(name).Depend == a.Service || independent && isVM(name) {
+		follows := m.KnowsGuests() && slices.Contains(m.Conf().Service(name).After, a.Service)
+		if m.Conf().Service(name).Depend == a.Service || follows || independent && isVM(name) {
 			s.fail("I17", "node %d stops %s while it runs %s", h.ID, a.Service, name)
 		}
 	}

@@ -28,6 +28,7 @@ func (s *Sim) checkRecovery() {
 		due := false
 		switch {
 		case c.VM == nil || svc.Flags&cluster.Frozen != 0:
+		case len(svc.WaitsFor) > 0: // checkWaits has that bound
 		case s.isPaused(svc):
 			due = !s.exempt(i15Paused, about)
 		case s.couldRun(m, st, c, svc):

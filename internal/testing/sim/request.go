@@ -30,6 +30,9 @@ type request struct {
 // request has an administrator ask a host's cmand for something.
 func (s *Sim) request(h *host, verb cluster.Verb, service string, target cluster.NodeID, byDomain bool) {
 	w := &request{verb: verb, service: service, target: target}
+	if verb == cluster.ForceOff { // it promises all that a disable does
+		w.verb, s.wanted[string(verb)+" "+service] = cluster.Disable, true
+	}
 	r := rgmanager.Request{ID: "dry run", From: h.ID, By: "root", Verb: verb, Service: service, Target: target, ByDomain: byDomain}
 	if p := s.predictor(); p != nil {
 		s.predictRequest(p, w, r)
@@ -156,7 +159,7 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 		s.checkStopped(w)
 	case cluster.Stop, manualStart: // I23: the start guard admits no second copy
 		s.checkStopped(w)
-	case cluster.Enable, cluster.Relocate, cluster.Migrate, cluster.Restart, cluster.Convalesce:
+	case cluster.Enable, cluster.Relocate, cluster.Migrate, cluster.Restart, cluster.Convalesce, cluster.Pause, cluster.Resume, cluster.Reset:
 		s.checkRan(w, r)
 	case cluster.Unfreeze, cluster.Lock, cluster.Unlock, cluster.Undrain, cluster.MaintenanceOff:
 		s.checkSetting(p, w)
