@@ -53,8 +53,8 @@ func CheckRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node strin
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if !vm.Memory.Direct {
-		return nil, nil
+	if err := checkTargetHost(ctx, conn, node); err != nil || !vm.Memory.Direct {
+		return err, nil
 	}
 	return nil, checkDirect(ctx, conn, vm.Memory, to.Host)
 }

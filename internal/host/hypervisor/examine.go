@@ -43,7 +43,7 @@ func CheckPeer(ctx context.Context, dialer *ssh.Dialer, c *conf.Config, node str
 		if err != nil {
 			return err
 		}
-		if machines {
+		if err = checkTargetHost(ctx, conn, node); err == nil && machines {
 			_, err = findLibvirtd(ctx, conn)
 		}
 		conn.Close()

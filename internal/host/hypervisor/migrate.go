@@ -99,6 +99,9 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 		return StillHere, err
 	}
 	defer t.close(after, h.limits.clean)
+	if err := checkTargetHost(ctx, t.ssh, node); err != nil {
+		return StillHere, err
+	}
 	if flags, err = t.route(ctx, svc.VM.Memory, to.Host, flags, params); err != nil {
 		return StillHere, err
 	}

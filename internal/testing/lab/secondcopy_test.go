@@ -14,6 +14,15 @@ func TestNoSecondCopy(t *testing.T) {
 	p.form(t, ` start_guard="1"`, "")
 	run(t, p.host1, "clusvcadm", "-e", "vm:web")
 	p.wantOnlyOn(t, "web", p.host1, 1)
+	p.step(t, "wrong migration_mapping", func(t *testing.T) {
+		const cause = "reaches a host without its address"
+		change, migrate := "ccs --change vm:web migration_mapping="+p.host2.ClusterName()+":", "clusvcadm -M vm:web -m "
+		wantFailure(t, p.host1, change+p.outside.ClusterName(), cause)
+		wantFailure(t, p.host1, change+p.outside.ClusterName()+" -i >/dev/null 2>&1 && "+migrate+p.host2.ClusterName(), "Failed")
+		wantOutput(t, p.host1, "clustat --history", cause)
+		shell(t, p.host1, change+p.host2.Name+" && "+migrate+p.host2.ClusterName()+" && "+migrate+p.host1.ClusterName())
+		p.wantOnlyOn(t, "web", p.host1, 1)
+	})
 	p.step(t, "migrated out", p.emigrate)
 	p.step(t, "copied definition", p.shareOneDisk)
 	p.step(t, "unmanaged copy", func(t *testing.T) {
