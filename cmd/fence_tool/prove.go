@@ -73,7 +73,7 @@ func doubtedNodes(report cluster.Protection) []string {
 }
 
 func (c *command) proveMethod(ctx context.Context, n conf.Node, m audit.Method) error {
-	fmt.Fprintf(c.stdout, "Testing %s method %d by fencing the node.\n", n.Name, m.Index+1)
+	fmt.Fprintf(c.stdout, "Testing %s method %d by fencing the node, unless a guest could be harmed.\n", n.Name, m.Index+1)
 	a, err := c.client.ProveFencing(ctx, wire.ProofRequest{Node: n.Name, Method: m.Index + 1})
 	if err != nil || a.Problem != "" {
 		return cmp.Or(err, errors.New(a.Problem))
@@ -86,6 +86,7 @@ func (c *command) proveMethod(ctx context.Context, n conf.Node, m audit.Method) 
 		st, err := c.client.Status(ctx)
 		rejoined := err == nil && st.Member(n.ID).Manager && st.Member(n.ID).Capacity != nil
 		if rejoined && len(st.InactiveOnDisk())+len(st.Fencing) == 0 {
+			fmt.Fprintf(c.stdout, "%s has rejoined.\n", n.Name)
 			return nil
 		}
 	}

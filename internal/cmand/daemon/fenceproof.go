@@ -84,6 +84,9 @@ func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) err
 		return fmt.Errorf("nothing was fenced: %w", err)
 	}
 	problem, err := a.fenceAsTest(ctx, c, victim, m.Index, by)
+	if errors.As(err, new(agentFailure)) {
+		tests = withTest(tests, m.FailureKey(), cluster.FenceTest{At: time.Now().Unix(), Problem: err.Error()})
+	}
 	if err != nil {
 		return err
 	}
@@ -109,6 +112,11 @@ func (a *auditor) requireNoGuests(ctx context.Context, c *conf.Config, victim co
 	return nil
 }
 
+// agentFailure is the error of a real test whose agent has run to its end.
+type agentFailure string
+
+func (e agentFailure) Error() string { return string(e) }
+
 // fenceAsTest runs one method, and returns what is wrong with its wiring. After an error, that is unknown.
 func (a *auditor) fenceAsTest(ctx context.Context, c *conf.Config, victim conf.Node, method int, by string) (problem string, err error) {
 	before, err := a.idleMembers(ctx)
@@ -119,13 +127,14 @@ func (a *auditor) fenceAsTest(ctx context.Context, c *conf.Config, victim conf.N
 	idle, cancel := context.WithCancelCause(ctx)
 	go a.cancelAtStart(idle, cancel)
 	_, err = a.devices.runner.Method(idle, c, victim.ID, method, 0)
+	aborted := context.Cause(idle)
 	if cancel(nil); err != nil {
-		return "", errors.New(c.Secrets.Redact(cluster.FenceCause(err.Error())))
+		return "", cmp.Or[error](aborted, agentFailure(c.Secrets.Redact(cluster.FenceCause(err.Error()))))
 	}
 	// If the cluster refuses the report, it fences the node once more.
 	_ = a.devices.reportFenced(ctx, victim, by, method, before[victim.ID])
 	if survived, _ := a.devices.survives(ctx, c, victim.ID, before[victim.ID]); survived {
-		problem = "the device reported success, but the node kept running"
+		problem = "the device reported success, but the node kept running, so it may have switched another machine"
 	}
 	if !a.query(ctx, func() {
 		for _, n := range c.Nodes {

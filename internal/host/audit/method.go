@@ -25,6 +25,26 @@ type Method struct {
 
 var wiringAttrs = []string{"ip", "ipaddr", "hostname", "ipport", "udpport", "plug", "port", "switch", "target", "uuid", "systems_uri", "managed", "module_name", "modulename", "nodename"}
 
+// Another spelling of the same device must keep its verdict.
+var newerNames = map[string]string{"ipaddr": "ip", "hostname": "ip", "udpport": "ipport", "port": "plug"}
+
+const ipmiPort = "623"
+
+// FailureKey is the key in cluster.Audit.Tests for a real test whose agent has failed. Such a test says nothing
+// about the wiring, and does not stand in the way of a change that may repair the login.
+func (m Method) FailureKey() string { return m.Wiring + "/agent" }
+
+// onlyQueries reports whether the BMC's privilege level is too low to switch the power.
+func (m Method) onlyQueries() bool {
+	level := ""
+	for _, a := range cmp.Or(m.BMC, &conf.FenceDevice{}).Attrs {
+		if a.Key == "privlvl" {
+			level = strings.ToLower(a.Value)
+		}
+	}
+	return level == "user" || level == "callback"
+}
+
 // PowerMethods returns the methods of a node that switch its power.
 func PowerMethods(c *conf.Config, n conf.Node) (all []Method) {
 	for i, fm := range n.Fence {
@@ -37,8 +57,11 @@ func PowerMethods(c *conf.Config, n conf.Node) (all []Method) {
 			values := map[string]string{}
 			for _, a := range d.Attrs {
 				if slices.Contains(wiringAttrs, a.Key) {
-					values[a.Key] = a.Value
+					values[cmp.Or(newerNames[a.Key], a.Key)] = a.Value
 				}
+			}
+			if values["ipport"] == ipmiPort {
+				delete(values, "ipport")
 			}
 			wiring = append(wiring, fmt.Sprint(path.Base(d.Agent), values))
 		}

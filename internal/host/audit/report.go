@@ -23,19 +23,33 @@ func (r Results) Ownership(c *conf.Config, n conf.Node, m Method) Ownership {
 	return Owner(n.Name, bmc, hosts)
 }
 
-// Judge reports whether a method is proven to switch its node, or else why it is known not to.
-func (r Results) Judge(c *conf.Config, n conf.Node, m Method) (proven bool, defect string) {
-	var test cluster.FenceTest
+func (r Results) latestTest(c *conf.Config, key string) (test cluster.FenceTest) {
 	for _, tester := range c.Nodes {
-		if t := r[tester.ID].Tests[m.Wiring]; t.At > test.At {
+		if t := r[tester.ID].Tests[key]; t.At > test.At {
 			test = t
 		}
 	}
+	return test
+}
+
+// agentFailure describes the latest real test of a method if its agent has failed, or returns "".
+func (r Results) agentFailure(c *conf.Config, n conf.Node, m Method) string {
+	if failed := r.latestTest(c, m.FailureKey()); failed.At > r.latestTest(c, m.Wiring).At {
+		return fmt.Sprintf("fence method %s of %s has failed its real test: %s; repeat fence_check --prove after the repair", m.Name, n.Name, failed.Problem)
+	}
+	return ""
+}
+
+// Judge reports whether a method is proven to switch its node, or else why it is known not to.
+func (r Results) Judge(c *conf.Config, n conf.Node, m Method) (proven bool, defect string) {
+	test := r.latestTest(c, m.Wiring)
 	switch o := r.Ownership(c, n, m); {
 	case o.Foreign && m.BMC != nil:
 		return false, fmt.Sprintf("fence device %s of %s %s", m.BMC.Name, n.Name, o.Problem())
 	case test.Problem != "":
 		return false, fmt.Sprintf("fence method %s of %s has failed its real test: %s", m.Name, n.Name, test.Problem)
+	case m.onlyQueries():
+		return false, fmt.Sprintf("fence device %s of %s cannot switch the power with its privlvl; use operator or administrator", m.BMC.Name, n.Name)
 	case o.Proven || test.At != 0:
 		return true, ""
 	}
@@ -53,7 +67,8 @@ func (r Results) Complete(c *conf.Config, report *cluster.Protection) {
 			continue
 		}
 		for _, m := range PowerMethods(c, n) {
-			if proven, defect := r.Judge(c, n, m); defect != "" {
+			proven, defect := r.Judge(c, n, m)
+			if defect = cmp.Or(defect, r.agentFailure(c, n, m)); defect != "" {
 				report.Defects = append(report.Defects, cluster.Defect{Node: n.Name, Kind: cluster.DefectWiring, Text: defect})
 			} else if !proven && !slices.Contains(report.FenceUnproven, n.Name) {
 				report.FenceUnproven = append(report.FenceUnproven, n.Name)

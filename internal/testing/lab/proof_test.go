@@ -123,6 +123,11 @@ func TestRealFenceTest(t *testing.T) {
 	must(t, host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
 	wantOutput(t, host1, "virsh start vm1; fence_check --prove; virsh destroy vm1", "nothing was fenced", "a guest runs there")
 
+	wantOutput(t, host1, "ccs --change bmc2 privlvl=user", "add -i", "cannot switch the power")
+	wantFailure(t, host1, "ccs --change bmc2 -i privlvl=user power_timeout=2 && fence_check --prove", "Timed out")
+	wantOutput(t, host1, "ccs --change bmc2 privlvl= power_timeout=", "Activated")
+	awaitCheck(t, host2, "CRITICAL - .*after the repair")
+
 	host2.SetSwitch(Switch{Lies: true})
 	wantOutput(t, host1, "fence_check --prove", "the node kept running")
 	awaitCheck(t, host2, "CRITICAL - .*failed its real test")
