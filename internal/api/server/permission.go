@@ -39,7 +39,11 @@ type permissionKey struct{}
 //
 //	> GET /v1/right
 //	< 200 {"right":"operate"}
-func servePermission(_ wire.Backend, r *http.Request) (any, error) {
+func servePermission(b wire.Backend, r *http.Request) (any, error) {
 	permission, _ := r.Context().Value(permissionKey{}).(wire.Permission)
-	return wire.PermissionAnswer{Permission: permission.String()}, nil
+	answer := wire.PermissionAnswer{Permission: permission.String(), Console: permission == wire.Configure}
+	if consoles, ok := b.(wire.ConsoleBackend); ok && permission == wire.Operate {
+		answer.Console = consoles.ConsolePermission(r.Context()) == wire.Operate
+	}
+	return answer, nil
 }

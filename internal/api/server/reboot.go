@@ -22,3 +22,11 @@ func serveReboot(b wire.Rebooter, r *http.Request) (any, error) {
 	}
 	return b.Reboot(r.Context(), req)
 }
+
+// serveHookLog returns the end of a node's upgrade log.
+//
+//	> GET /v1/reboot/log?node=node2
+//	< 200 "2010-01-01T00:00:00Z running /etc/cluster/upgrade.d/apt\n..."
+func serveHookLog(b wire.HookLogReader, r *http.Request) (any, error) {
+	return b.HookLog(r.Context(), r.URL.Query().Get("node"))
+}

@@ -77,6 +77,11 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return err
 }
 
+// streamer is a response that writes itself, instead of being one JSON value.
+type streamer interface {
+	reply(http.ResponseWriter, *http.Request)
+}
+
 func (s *Server) handler(door *connLimiter) http.Handler {
 	mux := http.NewServeMux()
 	for _, q := range routes() {
@@ -88,8 +93,8 @@ func (s *Server) handler(door *connLimiter) http.Handler {
 			}
 			defer leave()
 			v, err := s.answer(w, r, q)
-			if events, ok := v.(stream); ok {
-				events.reply(w, r)
+			if long, ok := v.(streamer); ok {
+				long.reply(w, r)
 				return
 			}
 			reply(w, v, err)
@@ -118,7 +123,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, q route) (any, e
 		return nil, &wire.Refusal{Code: wire.Denied, Message: "Permission denied"}
 	}
 	r = withBrowser(r)
-	if q.path == wire.PermissionPath {
+	switch q.path {
+	case wire.PermissionPath, wire.ConsolePath, wire.ViewersPath:
 		r = r.WithContext(context.WithValue(r.Context(), permissionKey{}, s.permission(r.Context())))
 	}
 	return q.serve(s.Backend, r)

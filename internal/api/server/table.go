@@ -41,10 +41,13 @@ func routes() []route {
 		{"GET", wire.OutlinePath, wire.Inspect, 0, inspecting(serveOutline)},
 		{"GET", wire.UsagePath, wire.Inspect, 0, inspecting(serveUsage)},
 		{"GET", wire.ScreenshotPath, wire.Operate, 0, inspecting(serveScreenshot)},
+		{"GET", wire.ConsolePath, wire.Operate, 0, inspecting(serveConsole)}, // the backend may require more
+		{"GET", wire.ViewersPath, wire.Operate, 0, inspecting(serveViewers)},
 		{"POST", wire.PreviewPath, wire.Operate, maxRequest, inspecting(servePreview)},
 		{"POST", wire.AbortPath, wire.Operate, maxRequest, withJSON(serveAbort)},
 		{"GET", wire.CountersPath, wire.Inspect, 0, serveCounters},
 		{"POST", wire.ActPath, wire.Operate, maxRequest, withJSON(serveAct)},
+		{"GET", wire.HookLogPath, wire.Configure, 0, inspecting(serveHookLog)},
 		{"POST", wire.RebootPath, wire.Configure, maxRequest, inspecting(serveReboot)},
 		{"GET", wire.ConfigPath, wire.Configure, 0, serveConfig},
 		{"PUT", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveUpdate},

@@ -22,6 +22,7 @@ type answer struct {
 	limit     *io.LimitedReader
 	code      string // status code and reason phrase, such as "200 OK"
 	close     func()
+	conn      net.Conn
 }
 
 // send sends one request and reads the response headers. It uses HTTP/1.0 (RFC 1945), so the body is
@@ -47,7 +48,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte) (*a
 		return nil, fmt.Errorf("cannot contact cmand: %w", cmp.Or(ctx.Err(), unsent, err))
 	}
 	limit.N = maxAnswer
-	return &answer{r, limit, code, end}, nil
+	return &answer{r, limit, code, end, conn}, nil
 }
 
 // readHead reads the status line and headers, and returns the status code with its reason phrase.

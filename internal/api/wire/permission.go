@@ -19,6 +19,7 @@ const (
 // PermissionAnswer holds the caller's permission level: "look", "operate" or "configure".
 type PermissionAnswer struct {
 	Permission string `json:"right"`
+	Console    bool   `json:"console,omitempty"` // the caller may open consoles
 }
 
 func (r Permission) String() string { return [...]string{"look", "operate", "configure"}[r] }

@@ -225,6 +225,8 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o.Self.AlignHeartbeats = true
 	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
 	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir
+	o.ReadHookLog = rebooter(p).ReadLog
+	o.OpenDisplay, o.DialPeer = n.host.OpenDisplay, (&hypervisor.Peers{Host: n.host, Socket: p.socket}).Dial
 	if n.watchdog != nil {
 		o.Watchdog, o.SetDisarmed = n.watchdog, n.watchdog.setDisarmed
 		o.Self.Disarmed = isDisarmed(n.watchdog.disarmedFile)

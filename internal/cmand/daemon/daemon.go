@@ -191,6 +191,10 @@ type Options struct {
 	Sizer Sizer
 	// Observer measures the load, takes screenshots and reads addresses. If it is nil, they are refused.
 	Observer Observer
+	// OpenDisplay connects to the display of a VM on this node. If it is nil, consoles are refused.
+	OpenDisplay func(ctx context.Context, name string) (cluster.Display, error)
+	// DialPeer may be nil.
+	DialPeer PeerDialer
 	// Persister defines a VM in libvirt before it is released. If it is nil, a running VM cannot be released.
 	Persister Persister
 	// DiskMover checks disk moves. If it is nil, they are refused.
@@ -201,6 +205,8 @@ type Options struct {
 	LibvirtStatus string
 	// Rebooter runs the upgrade hooks and reboots this host. If it is nil, a rolling reboot stops at this node.
 	Rebooter Rebooter
+	// ReadHookLog returns the end of the output of the upgrade hooks. It may be nil.
+	ReadHookLog func() (string, error)
 	// Override opens the pipe of fence_ack_manual; see OpenPipe. If it is nil, there is no pipe.
 	Override func(path string) (Pipe, error)
 	Log      *slog.Logger
@@ -219,6 +225,7 @@ type Daemon struct {
 	examiner
 	*auditor
 	observer
+	consoles
 	releaser
 	holder
 	diskMoves
@@ -284,6 +291,7 @@ func New(o Options, config string) *Daemon {
 	d.configHistory = configHistory{link: l, o: &o}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
 	d.observer = observer{link: l, host: o.Observer}
+	d.consoles = consoles{link: l, openDisplay: o.OpenDisplay, dialPeer: o.DialPeer, watchStatus: d.Watch}
 	d.releaser = releaser{link: l, persister: o.Persister, daemon: d, turn: make(chan struct{}, 1)}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
