@@ -197,6 +197,7 @@ install: build ## install on this host or under DESTDIR
 	install -m 644 contrib/upgrade/reboot.conf $(DOC)/upgrade
 	install -D -m 644 -t $(DESTDIR)/usr/share/snmp/mibs contrib/snmp/REDHAT-CLUSTER-MIB.txt
 	install -m 644 LICENSE $(DOC)/copyright
+	cat contrib/packages/THIRD-PARTY >>$(DOC)/copyright
 	[ -d $(DESTDIR)/etc/cluster ] || install -d -m 750 $(DESTDIR)/etc/cluster
 	install -m 640 contrib/etc/cluster.conf.example $(DESTDIR)/etc/cluster
 	for f in cman luci; do [ -e $(DESTDIR)$(DEFAULTS)/$$f ] || install -D -m 644 contrib/etc/$$f $(DESTDIR)$(DEFAULTS)/$$f; done

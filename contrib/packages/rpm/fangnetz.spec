@@ -11,7 +11,8 @@ Name: fangnetz
 Version: %{released}
 Release: 1
 Summary: High-availability cluster manager for KVM guests and services
-License: Apache-2.0
+License: Apache-2.0 AND BSD-2-Clause AND ISC AND MIT AND MPL-2.0
+Provides: bundled(novnc) = 1.7.0, bundled(golang(github.com/coder/websocket)) = 1.8.15
 Packager: Fangnetz maintainers <maintainers@fangnetz.invalid>
 Requires: corosync, fence-agents-all, iproute, iputils, libvirt-daemon-kvm
 Requires: openssh-clients, qemu-kvm, systemd
