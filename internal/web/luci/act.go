@@ -13,37 +13,11 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// offered returns the actions that apply to a service in its current state.
-func offered(s cluster.Service) []cluster.VerbInfo {
-	verbs := []cluster.Verb{cluster.Enable, cluster.Disable}
-	switch {
-	case s.Flags&cluster.Frozen != 0:
-		verbs = []cluster.Verb{cluster.Unfreeze}
-	case s.State == cluster.Failed:
-		verbs = []cluster.Verb{cluster.Disable}
-	case s.AwaitsCapacity:
-		verbs = []cluster.Verb{cluster.Stop, cluster.Disable}
-	case s.State == cluster.Started:
-		verbs = []cluster.Verb{cluster.Relocate, cluster.Restart, cluster.Stop, cluster.Disable, cluster.Freeze}
-		if strings.HasPrefix(s.Name, "vm:") {
-			verbs = slices.Insert(verbs, 0, cluster.Migrate)
-		}
-		if s.Flags&cluster.Partial != 0 {
-			verbs = slices.Insert(verbs, 0, cluster.Convalesce)
-		}
-	}
-	var all []cluster.VerbInfo
-	for _, v := range verbs {
-		all = append(all, v.Info())
-	}
-	return all
-}
-
 // action is a cluster action requested by a form, with the texts that describe it.
 type action struct {
 	wire.Action
 	What  string // short description, such as "drain node1"
-	Means string // help text of the verb
+	Offer offer
 	Node  string
 	Next  string // URL to redirect to afterwards
 	List  bool   // true if the form came from the VM list page
@@ -56,7 +30,8 @@ func (q *request) formAction(p picture, service string) (action, error) {
 	if o.Verb == "" {
 		return action{}, problem{http.StatusBadRequest, fmt.Sprintf("Unknown action %q.", verb)}
 	}
-	w := action{Action: wire.Action{Verb: verb}, What: strings.ReplaceAll(string(verb), "-", " "), Means: o.Help, Next: "/"}
+	w := action{Action: wire.Action{Verb: verb}, Offer: plainOffer(verb), Next: "/"}
+	w.What = w.Offer.Name()
 	if o.Scope == cluster.ServiceScope {
 		if service == "" {
 			return action{}, problem{http.StatusBadRequest, "Select at least one managed VM or service."}
@@ -81,7 +56,8 @@ func (q *request) formAction(p picture, service string) (action, error) {
 			node = p.NodeName(id)
 		}
 		w.Service, w.Next = service, link("/service", "name", service)
-		w.What += " " + service
+		w.Offer = offerFor(verb, s)
+		w.What = w.Offer.describe(service, "")
 		if w.List = q.FormValue("list") != ""; w.List {
 			// Let the failover domain choose the node; otherwise all enabled VMs would start on luci's node.
 			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == ""
@@ -97,7 +73,7 @@ func (q *request) formAction(p picture, service string) (action, error) {
 			w.What += " " + m.Name
 			w.Next = link("/node", "name", m.Name)
 		} else {
-			w.What += " to " + m.Name
+			w.What = w.Offer.describe(service, m.Name)
 		}
 	}
 	return w, nil
@@ -128,7 +104,7 @@ func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candida
 }
 
 // Title returns the field What with its first letter in uppercase.
-func (w action) Title() string { return strings.ToUpper(w.What[:1]) + w.What[1:] }
+func (w action) Title() string { return capitalized(w.What) }
 
 // previewTime is the timeout of a dry run, which includes the readiness check on all nodes.
 const previewTime = replyTime - statusTimeout
@@ -192,7 +168,7 @@ func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, er
 	if answer.Problem != "" {
 		end.lines = strings.Split(answer.Problem, "\n")
 	}
-	if answer.Owner != 0 && !end.failed {
+	if answer.Owner != 0 && !end.failed && !w.Verb.ControlsGuest() {
 		end.text += ", now running on " + p.NodeName(answer.Owner)
 	}
 	return end, nil

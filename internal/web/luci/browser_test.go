@@ -139,7 +139,7 @@ func presses() []press {
 		{service, `.ways a[href^="/release"]`, `form[action="/release"] button`, "", "release " + web, "configure"},
 		{"/fencing", `form[action="/ack"] button`, "", node2, "ack " + node2, "configure"},
 	}
-	for _, verb := range []string{"relocate", "restart", "stop", "disable", "freeze"} {
+	for _, verb := range []string{"relocate", "restart", "stop", "disable", "freeze", "pause", "reset", "force-off"} {
 		all = append(all, press{service, `.ways button[value=` + verb + `]`, confirm, "", verb + " " + web + " 0", "operate"})
 	}
 	return all
@@ -179,6 +179,9 @@ func TestButtonsInABrowser(t *testing.T) {
 					if c.typed != "" {
 						form, _, _ := strings.Cut(c.button, " button")
 						p.check(chromedp.Do(p.ctx, chromedp.Click(chromedp.CSS("details:has("+form+") summary")), chromedp.SendKeys(chromedp.CSS(form+" [name=typed]"), c.typed)))
+					}
+					if eval[bool](p, "document.querySelector(`"+c.button+"`).closest(`.more`) != null") {
+						p.check(chromedp.Do(p.ctx, chromedp.Click(chromedp.CSS(".more summary"))))
 					}
 					p.click(c.button)
 					if c.confirm != "" {

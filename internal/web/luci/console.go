@@ -1,6 +1,8 @@
 package luci
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -43,5 +45,60 @@ func (q *request) screenshot() error {
 	}
 	q.w.Header().Set("Content-Type", format)
 	q.w.Write(image) // fails only if the browser has disconnected
+	return nil
+}
+
+// requireConsole returns an error unless the user may open consoles. cmand checks that again for each stream.
+func (s *session) requireConsole(ctx context.Context) error {
+	may, err := s.cmand.MayOpenConsole(ctx)
+	if err != nil {
+		return problem{http.StatusBadGateway, explain(err)}
+	}
+	if !may {
+		return problem{http.StatusForbidden, `Only administrators can open a console. With <rm console="operators"> in cluster.conf, operators can too.`}
+	}
+	return nil
+}
+
+// offersConsole reports whether a page should link to consoles.
+func (q *request) offersConsole() bool {
+	if permission := q.session.may(q.Context(), q.site.now()); permission != wire.Operate {
+		return permission == wire.Configure
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
+	defer cancel()
+	return q.session.requireConsole(ctx) == nil
+}
+
+// console shows the live display of a VM.
+func (q *request) console() error {
+	if err := q.session.requireConsole(q.Context()); err != nil {
+		return err
+	}
+	p, _ := q.site.feed.now(q.Context())
+	s, err := p.find(q.FormValue("service"))
+	if err != nil {
+		return err
+	}
+	name, isVM := strings.CutPrefix(s.Name, "vm:")
+	if !isVM {
+		return problem{http.StatusNotFound, s.Name + " is not a VM, and has no console."}
+	}
+	// noVNC draws images and the pointer from data: URLs.
+	q.w.Header().Set("Content-Security-Policy", contentPolicy+"; img-src 'self' data:")
+	return q.show("console", "Console of "+s.Name, true, p, struct {
+		row
+		AddDisplay string
+	}{p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0], "virt-xml " + cluster.ShellWord(name) + " --add-device --graphics vnc,listen=none"})
+}
+
+// viewers tells the console page who is connected.
+func (q *request) viewers() error {
+	v, err := q.session.cmand.Viewers(q.Context(), wire.ConsoleRequest{Service: q.FormValue("service")})
+	if err != nil {
+		return err
+	}
+	q.w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(q.w).Encode(v) // fails only if the browser has disconnected
 	return nil
 }

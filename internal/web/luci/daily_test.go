@@ -52,6 +52,8 @@ func (w workday) act(page, scope, verb string) {
 	w.t.Helper()
 	button := scope + " button[value=" + verb + "]"
 	w.open(page)
+	w.await(fmt.Sprintf("document.querySelector(%q) != null", button))
+	eval[bool](w.tab, fmt.Sprintf(`document.querySelector(%q).closest(".more")?.querySelector("summary").click(), true`, button))
 	w.sees(button, "…")
 	w.press(button)
 	w.fits(verb)

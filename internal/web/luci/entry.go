@@ -14,11 +14,15 @@ import (
 
 // keepsPlacement reports whether a history entry, such as a freeze, left its service running where it was.
 func keepsPlacement(e cluster.Entry) bool {
-	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce"}, e.What)
+	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce", "pause", "resume", "reset"}, e.What)
 }
 
-// changedNothing reports whether a history entry is a request that the cluster refused, or had no need to act on.
+// changedNothing reports whether a history entry is a request that the cluster refused or had no need to act on,
+// or a note about a console or the start order.
 func changedNothing(e cluster.Entry) bool {
+	if slices.Contains([]string{cluster.ConsoleOpened, cluster.ConsoleClosed, "wait", "ready"}, e.What) {
+		return true
+	}
 	immediate := e.By != "" && e.Began == e.Ended && e.Failure == nil
 	// As in RHCS, enabling a VM that runs on another node is a success.
 	needless := e.From != 0 && (e.What == string(cluster.Enable) || e.From == e.To)

@@ -123,22 +123,30 @@ func ruled(root conf.Element, tag string) (all []field) {
 		switch tag + " " + at.Name {
 		case "service domain", "vm domain":
 			f.Choices = names(root, "rm/failoverdomains", "failoverdomain")
-		case "service anti_affinity", "vm anti_affinity", "rm placement":
+		case "service anti_affinity", "vm anti_affinity", "rm placement", "rm console", "vm ready", "vm heartbeat", "vm fault_timeout", "vm guest_shutdown":
 			f.Main = true
+		case "service after", "vm after":
+			f.Main, f.Known = true, serviceNames(root)
 		case "failoverdomainnode name":
 			f.Choices = names(root, "clusternodes", "clusternode")
 		case "device name":
 			f.Choices = names(root, "fencedevices", "fencedevice")
 		case "service depend", "vm depend":
-			for _, kind := range []string{"vm", "service"} {
-				for _, name := range names(root, "rm", kind) {
-					f.Choices = append(f.Choices, kind+":"+name)
-				}
-			}
+			f.Choices = serviceNames(root)
 		case "service ref", "vm ref":
 			f.Choices = names(root, "rm/resources", tag)
 		}
 		all = append(all, f)
+	}
+	return all
+}
+
+// serviceNames returns the full names of all services.
+func serviceNames(root conf.Element) (all []string) {
+	for _, kind := range []string{"vm", "service"} {
+		for _, name := range names(root, "rm", kind) {
+			all = append(all, kind+":"+name)
+		}
 	}
 	return all
 }

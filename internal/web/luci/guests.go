@@ -19,7 +19,7 @@ type guestLine struct {
 	Node, Note   string
 	Use          use
 	Migration    *cluster.Migration
-	Verbs        []cluster.Verb
+	Verbs        []offer
 	IsVM         bool // the row is a <vm>, which can be released
 }
 
@@ -33,14 +33,18 @@ func (q *request) guests() error {
 	all, filter := p.guestLines(), q.FormValue("filter")
 	words := strings.Fields(strings.ToLower(filter))
 	lines := slices.DeleteFunc(slices.Clone(all), func(g guestLine) bool { return !hasWords(words, g.Name, g.State, g.Node, g.Note) })
+	var verbs []offer
+	for _, v := range listVerbs {
+		verbs = append(verbs, vmOffer(v))
+	}
 	return q.show("vms", "VMs", true, p, struct {
 		Lines    []guestLine
 		Total    int
 		Filter   string
 		Selected bool
 		Columns  []column
-		Verbs    []cluster.Verb
-	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), listVerbs})
+		Verbs    []offer
+	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), verbs})
 }
 
 // guestLines returns the rows of the VMs page, sorted by name.
@@ -57,6 +61,9 @@ func (p picture) guestLines() (lines []guestLine) {
 		if r.Runs {
 			g.Node = short[r.Node]
 		}
+		if note := r.GuestNote(); note != "" {
+			notes = append(notes, note)
+		}
 		if r.Waits != "" {
 			notes = append(notes, "may still be running on "+short[r.Waits])
 		}
@@ -66,10 +73,11 @@ func (p picture) guestLines() (lines []guestLine) {
 		if len(r.VMs) > 0 {
 			notes = append(notes, "in "+r.Name)
 		}
-		for _, v := range offered(r.Service) {
+		for _, v := range offered(r.Service).Usual {
 			pointless := v.Verb == cluster.Disable && r.State == cluster.Disabled
-			if slices.Contains(listVerbs, v.Verb) && v.Verb != cluster.Freeze && !pointless {
-				g.Verbs = append(g.Verbs, v.Verb)
+			listed := slices.Contains(listVerbs, v.Verb) && v.Verb != cluster.Freeze
+			if listed && !pointless || v.Verb == cluster.Resume {
+				g.Verbs = append(g.Verbs, v)
 			}
 		}
 		g.Note = strings.Join(notes, ", ")

@@ -147,7 +147,7 @@ func (w workday) actOnSeveral() {
 	w.press(`.tools a`)
 	w.fits("selected")
 	w.previewFor("disable", "")
-	w.sees("button.do", "Disable 3 VMs")
+	w.sees("button.do", "Shut down 3 VMs")
 	w.confirm("Success")
 	for _, name := range []string{"build", "mail", "wiki"} {
 		w.runsOn(name)
@@ -169,7 +169,7 @@ func (w workday) actOnSeveral() {
 		_, before := w.World.Running("web")
 		w.tick("build", "web")
 		w.previewFor(verb, "")
-		w.confirm(verb + " 2 VMs: Success")
+		w.confirm(vmOffer(cluster.Verb(verb)).Name() + " 2 VMs: Success")
 		frozen := w.Service(1, "vm:web").Flags&cluster.Frozen != 0
 		if _, starts := w.World.Running("web"); frozen != (verb == "freeze") || (starts > before) != (verb == "restart") {
 			w.t.Errorf("after %s, vm:web is frozen: %v, and was started %d more times", verb, frozen, starts-before)

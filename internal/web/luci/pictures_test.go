@@ -103,12 +103,18 @@ func (p *tab) shoot(path, name string) {
 		p.check(err)
 		p.check(chromedp.Do(p.ctx, chromedp.EmulateViewport(v.width, 300)))
 		p.open(path)
-		picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
-		p.check(err)
-		small, err := fewColours(picture)
-		p.check(err)
-		p.check(os.WriteFile(filepath.Join(*shots, name+v.kind+".png"), small, 0o644))
+		p.save(name + v.kind)
 	}
+}
+
+// save writes a picture of the current page.
+func (p *tab) save(name string) {
+	p.t.Helper()
+	picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
+	p.check(err)
+	small, err := fewColours(picture)
+	p.check(err)
+	p.check(os.WriteFile(filepath.Join(*shots, name+".png"), small, 0o644))
 }
 
 // fewColours is a picture with its 256 most frequent colours, of which none is like another:

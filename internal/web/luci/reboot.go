@@ -7,6 +7,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/proc"
 )
 
 // rebootForm is a request for a rolling reboot of one node, or of all if Node is empty.
@@ -77,4 +78,18 @@ func (p picture) rebootsByPlan(id cluster.NodeID) bool {
 	pending := p.Status.Reboot.Pending()
 	away := len(pending) > 0 && pending[0].ID == id && pending[0].Step == cluster.RebootRebooting
 	return away && p.Status.Reboot.Incident == nil
+}
+
+// hookLog shows the output of a node's upgrade hooks.
+func (q *request) hookLog() error {
+	p, _ := q.site.feed.now(q.Context())
+	m, err := p.member(q.FormValue("node"))
+	if err != nil {
+		return err
+	}
+	text, err := q.session.cmand.HookLog(q.Context(), m.Name)
+	if err != nil {
+		return problem{statusOf(err), explain(err)}
+	}
+	return q.show("hook log", "Upgrade log of "+m.Name, false, p, proc.Plain(text))
 }

@@ -27,9 +27,11 @@ const (
 	maxConfig  = 16 << 20
 	maxName    = 256 // user name length; limited because the names of failed logins stay in memory
 	maxStreams = 500
-	maxHis     = 10 // event streams per session
+	maxHis     = 10 // event streams and consoles per session
 	replyTime  = 30 * time.Second
 )
+
+const contentPolicy = "default-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 // site is luci's web server.
 type site struct {
@@ -59,9 +61,11 @@ func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.C
 func (s *site) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /assets/{file}", http.FileServerFS(assets))
+	mux.Handle("GET /assets/novnc/", http.FileServerFS(assets))
 	mux.HandleFunc("GET /login", s.askLogin)
 	mux.HandleFunc("POST /login", s.login)
 	mux.HandleFunc("GET /events", s.events)
+	mux.HandleFunc("GET /console/socket", s.consoleSocket)
 	for path, show := range map[string]func(*request) error{
 		"GET /{$}":     (*request).status,
 		"GET /service": (*request).service,
@@ -81,6 +85,7 @@ func (s *site) handler() http.Handler {
 		"POST /release":   (*request).release,
 		"POST /shutdown":  (*request).shutdown,
 		"GET /reboot":     (*request).previewReboot,
+		"GET /reboot/log": (*request).hookLog,
 		"POST /reboot":    (*request).reboot,
 
 		"GET /configuration":          (*request).configuration,
@@ -93,6 +98,9 @@ func (s *site) handler() http.Handler {
 		"POST /configuration/back":    (*request).back,
 		"POST /configuration/discard": (*request).discard,
 		"POST /configuration/push":    (*request).push,
+
+		"GET /console":         (*request).console,
+		"GET /console/viewers": (*request).viewers,
 
 		"GET /whatif":   (*request).whatIf,
 		"POST /examine": (*request).examine,
@@ -114,7 +122,7 @@ func (s *site) handler() http.Handler {
 func (s *site) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", "default-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+		h.Set("Content-Security-Policy", contentPolicy)
 		h.Set("Cache-Control", "no-store")
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("X-Content-Type-Options", "nosniff")

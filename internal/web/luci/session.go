@@ -36,6 +36,7 @@ type session struct {
 	account account
 	cmand   *wire.Client // connects as the user
 	began   time.Time
+	ended   chan struct{} // closed by sessions.remove
 
 	mu         sync.Mutex
 	used       time.Time
@@ -79,12 +80,11 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 	if his >= maxForUser {
 		// Evict the user's least recently used session, so that a script that never logs out cannot lock
 		// anybody out.
-		s.all[oldest].account.Close()
-		delete(s.all, oldest)
+		s.remove(oldest)
 	}
 	id := rand.Text() // the ID has 130 random bits
 	now := s.now()
-	s.all[id] = &session{user: user, address: address, token: rand.Text(), account: a, cmand: wire.Over(a.Dial).For(address), began: now, used: now}
+	s.all[id] = &session{user: user, address: address, token: rand.Text(), account: a, cmand: wire.Over(a.Dial).For(address), began: now, used: now, ended: make(chan struct{})}
 	return id, true
 }
 
@@ -113,10 +113,16 @@ func (s *sessions) end(r *http.Request) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if found := s.all[c.Value]; found != nil {
-		found.account.Close()
-		delete(s.all, c.Value)
+	if s.all[c.Value] != nil {
+		s.remove(c.Value)
 	}
+}
+
+// remove ends a session and its consoles. The caller must hold s.mu.
+func (s *sessions) remove(id string) {
+	close(s.all[id].ended)
+	s.all[id].account.Close()
+	delete(s.all, id)
 }
 
 // expire ends the sessions that are idle or too old. The caller must hold s.mu.
@@ -124,8 +130,7 @@ func (s *sessions) expire() {
 	now := s.now()
 	for id, one := range s.all {
 		if now.Sub(one.used) >= idleTime || now.Sub(one.began) >= login.Lifetime {
-			one.account.Close()
-			delete(s.all, id)
+			s.remove(id)
 		}
 	}
 }

@@ -37,9 +37,7 @@ func (q *request) formBatch(p picture) (b batch, err error) {
 // what describes the batch as one action on n VMs, such as "migrate 3 VMs to node2".
 func (b batch) what(n int) action {
 	w := b[0]
-	if w.What = string(w.Verb) + " " + count(n, "VM"); w.Node != "" {
-		w.What += " to " + w.Node
-	}
+	w.What = vmOffer(w.Verb).describe(count(n, "VM"), w.Node)
 	return w
 }
 

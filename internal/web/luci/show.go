@@ -51,6 +51,21 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 	return all
 }
 
+// GuestNote returns what the RHCS state does not show about a guest, or "".
+func (r row) GuestNote() string {
+	switch {
+	case len(r.WaitsFor) > 0:
+		return "waits for " + strings.Join(r.WaitsFor, ", ")
+	case r.Suspended:
+		return "paused"
+	case r.Agent == cluster.AgentSilent:
+		return "guest agent " + r.Agent.Describe()
+	case r.Booting:
+		return "not ready yet"
+	}
+	return ""
+}
+
 // status shows the start page: where the services run, and any problems.
 func (q *request) status() error {
 	p, _ := q.site.feed.now(q.Context())
@@ -78,7 +93,8 @@ func (q *request) service() error {
 	return q.show("service", s.Name, true, p, struct {
 		row
 		Parts       parts
-		Verbs       []cluster.VerbInfo
+		Verbs       offers
+		LiveConsole bool // the user may open the console page
 		Verdicts    []verdict
 		Past        []cluster.Entry
 		Line        timeLine
@@ -86,7 +102,7 @@ func (q *request) service() error {
 		Why         string   // reason for the current placement
 		Advice      []string // what an administrator must do, if anything
 		ElementPath string   // path of the service's element in cluster.conf
-	}{r, q.parts(r), offered(s), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
+	}{r, q.parts(r), offered(s), r.IsVM() && q.offersConsole(), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
 }
 
@@ -119,11 +135,14 @@ func (p picture) advice(s cluster.Service) []string {
 			cluster.IncidentImpaired: "Repair the storage, the network or the guest. A VM that an I/O error has paused is then resumed.",
 			cluster.IncidentDegraded: "Fix the resource, then restart it with Repair (convalesce).",
 		}
+		if s.Agent == cluster.AgentSilent {
+			remedy[cluster.IncidentImpaired] = "Look at its console. If the guest hangs, reset it."
+		}
 		if s.Retrying {
 			remedy[cluster.IncidentDown] = "Fix the cause. The start is repeated automatically."
 		}
 		if s.Suspended {
-			remedy[i.Kind] = "The cluster resumes it only to shut it down."
+			remedy[i.Kind] = "Click Resume to let it continue. The cluster resumes it only to shut it down."
 		}
 		if s.AwaitsCapacity {
 			remedy[i.Kind] = "Stop or move another service, or add a node."

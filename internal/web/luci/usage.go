@@ -68,7 +68,8 @@ func useOf(load cluster.Load, measured bool, size cluster.Size, cpu string) use 
 		// The kernel counts CPU time in ticks, and QEMU has more threads than vCPUs, so the load can exceed the size.
 		u.CPU = fmt.Sprintf("%.0f%% of %s", min(100, 100*load.CPUs/float64(size.CPUs)), u.CPU)
 		if load.Memory > 0 {
-			u.Memory = load.Memory.String() + " of " + u.Memory
+			// The resident size includes QEMU's own memory.
+			u.Memory = min(load.Memory, size.Memory).String() + " of " + u.Memory
 		}
 	}
 	return u

@@ -11,7 +11,7 @@ func TestEveryVerbHasAButton(t *testing.T) {
 	l := start(t)
 	b := l.as(t, "operate")
 	_, all := b.get("/")
-	st := sample()
+	st := guestStates()
 	st.Manager.Locked, st.Manager.Maintenance = true, cluster.InMaintenance
 	st.Services[0].Flags = cluster.Partial
 	l.setStatus(t, st)

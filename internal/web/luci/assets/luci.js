@@ -8,6 +8,7 @@ function morph(was, is) {
   if (was.isEqualNode(is)) return;
   if (was.nodeName !== is.nodeName || was.id !== is.id) return was.replaceWith(is);
   if (was.nodeType !== Node.ELEMENT_NODE) { was.data = is.data; return; }
+  if ("scripted" in was.dataset) return; // another script maintains its content
   for (const a of [...was.attributes]) if (!is.hasAttribute(a.name) && a.name !== "open") was.removeAttribute(a.name);
   for (const a of is.attributes) if (was.getAttribute(a.name) !== a.value) was.setAttribute(a.name, a.value);
   const old = [...was.childNodes], fresh = [...is.childNodes];
@@ -26,12 +27,17 @@ function morph(was, is) {
 async function refresh() {
   const answer = await fetch(location.href, {headers: {"Luci-Refresh": "1"}});
   if (answer.redirected) return location.reload();
+  if (!answer.ok && document.querySelector("[data-scripted]")) return; // a console outlasts a restart of cmand
   const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
   for (const part of ["nav", "main", "footer"]) {
     const next = fresh.querySelector(part);
     if (next) morph(document.querySelector(part), next);
   }
 }
+
+const closeMenu = () => document.getElementById("more")?.removeAttribute("open");
+addEventListener("click", event => { if (!event.target.closest("#more")) closeMenu(); });
+addEventListener("keydown", event => { if (event.key === "Escape") closeMenu(); });
 
 const events = new EventSource("/events?seen=" + document.getElementById("main").dataset.seen);
 let again = null;
