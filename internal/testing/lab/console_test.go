@@ -174,9 +174,32 @@ func TestConsole(t *testing.T) {
 	p.typeLine(p.host1, "recovered")
 	wantOutput(t, p.host1, "clustat --history", "console-open", "console-close", "(luci:")
 
+	p.checkButtons()
+	p.do(chromedp.Navigate(p.url + "/console?service=vm:linux"))
+	p.awaitText("Viewers: root")
 	p.number(`fetch("/logout", {method: "POST", body: new URLSearchParams(new FormData(document.querySelector(".who")))}), 0`)
 	p.awaitText("Password")
 	awaitScript(t, p.host1, `virsh qemu-monitor-command linux '{"execute":"query-vnc-servers"}' | grep -F '"clients":[]'`)
+}
+
+// checkButtons presses the guest's buttons on the page of the VM, which runs on host1.
+func (p consolePair) checkButtons() {
+	press := func(verb, state string) {
+		p.do(chromedp.Navigate(p.url + "/service?name=vm:linux"))
+		for _, button := range []string{".ways button[value=" + verb + "]", `form[action="/act"] button`} {
+			p.luciTab.await(fmt.Sprintf("document.querySelector(%q) != null", button))
+			p.number(fmt.Sprintf("document.querySelector(%q).click(), 0", button))
+		}
+		p.luciTab.await(`location.pathname == "/service" && document.getElementById("said").innerText.includes("Success")`)
+		wantOutput(p.t, p.host1, "virsh domstate linux || echo shut off", state)
+	}
+	press("pause", "paused")
+	press("resume", "running")
+	prompts := p.serialCount(p.host1, "prompting")
+	press("reset", "running")
+	p.awaitSerial(p.host1, "prompting", prompts)
+	press("force-off", "shut off")
+	press("enable", "running")
 }
 
 // checkStalledViewers requires that the browser, QEMU's monitor and a migration work while two viewers do not read.
