@@ -10,10 +10,11 @@ const (
 
 // The features of protocol 13 that correct what the manager concludes and reports.
 const (
-	featureKeepCopies  = 13 // the end of a migration rules out no third node
-	featureIdleGuests  = 13 // fault_fencing spares an idle guest on other storage, and records each guest that it ends
-	featureAskLateNode = 13 // the restarted target of a failed migration is asked again at once
-	featureNameOffline = 13 // a reboot that would cost quorum names the nodes that are offline
+	featureKeepCopies    = 13 // the end of a migration rules out no third node
+	featureIdleGuests    = 13 // fault_fencing spares an idle guest on other storage, and records each guest that it ends
+	featureAskLateNode   = 13 // the restarted target of a failed migration is asked again at once
+	featureRestoredOwner = 13 // an owner that was restored from a backup before its fencing is no longer the holder
+	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
 // The features of protocol 13 for nodes that lose contact with each other.

@@ -132,8 +132,9 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 // inventoryReported handles the list of VM records that a joining node has stored. The holder of a record is
 // the node where the VM last ran or was edited. The holder created the latest generation of the record, so a
 // holder that lacks this generation has been rolled back to older state. The holder's libvirt definition then
-// stops being authoritative.
-func (m *Manager) inventoryReported(ev RecordsReported) {
+// stops being authoritative. An owner may only have restarted before it stored the generation, unless `had` says
+// that it has stored it before.
+func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
 		m.reconcile(name, ev.Node, ev.Stored[name])
@@ -142,7 +143,9 @@ func (m *Manager) inventoryReported(ev RecordsReported) {
 		r, holder := m.VMRecords[s.name], m.holder(s.name)
 		isNews := holder == ev.Node || r.Version != before[s.name]
 		lacksIt := m.node(holder).isMember() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
-		if isNews && lacksIt && len(r.Stored) > 0 && r.Problem == "" && s.Owner != holder {
+		lostIt := holder == ev.Node && had[s.name] && m.protocol >= featureRestoredOwner
+		rolledBack := lacksIt && (s.Owner != holder || lostIt)
+		if isNews && rolledBack && len(r.Stored) > 0 && r.Problem == "" {
 			m.renumber(s.name, r.Version.Term, 0)
 			s.DefinedOn = 0
 		}

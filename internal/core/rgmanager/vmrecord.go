@@ -208,7 +208,7 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 	if !m.node(ev.Node).isMember() {
 		return
 	}
-	missing := slices.Clone(ev.Missing)
+	missing, had := slices.Clone(ev.Missing), map[string]bool{}
 	if ev.Key != nil {
 		if m.RecordKeys == nil {
 			m.RecordKeys = map[cluster.NodeID]recordKey{}
@@ -218,13 +218,13 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 	}
 	for _, name := range missing {
 		if r, ok := m.VMRecords[name]; ok {
-			r.Stored = r.Stored.Without(ev.Node)
+			had[name], r.Stored = r.Stored.Has(ev.Node), r.Stored.Without(ev.Node)
 			m.VMRecords[name] = r
 		}
 	}
 	if ev.Key != nil {
 		m.markWiped(ev.Node, ev.Stored)
-		m.inventoryReported(ev)
+		m.inventoryReported(ev, had)
 		m.markUnlisted()
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
