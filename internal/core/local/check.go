@@ -41,6 +41,10 @@ type Checked struct {
 
 // checks is the state of the status checks on this node. Its maps are keyed by service.
 type checks struct {
+	// offWhileFrozen holds the VMs that have stopped during a freeze or in maintenance mode, as for a cold backup.
+	// guest_shutdown does not keep them off.
+	offWhileFrozen map[string]bool
+
 	due      []string // services that wait for a check, the least recently checked first
 	running  map[string]*Task
 	last     map[string]time.Time // when the latest check began
@@ -52,7 +56,8 @@ type checks struct {
 }
 
 func newChecks() checks {
-	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, logged: map[string]string{}, silent: map[string]bool{}}
+	return checks{offWhileFrozen: map[string]bool{},
+		stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, logged: map[string]string{}, silent: map[string]bool{}}
 }
 
 // check returns the next check of a service. The second result is false if no check is due, if one is in
@@ -210,6 +215,7 @@ func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	if failure == nil {
 		failure = &cluster.ResourceFailure{Resource: service, Operation: "status", Code: -1, Output: why}
 	}
+	h.ByGuest = h.ByGuest && !c.checks.offWhileFrozen[service]
 	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, ByGuest: h.ByGuest, Failure: failure})
 }
 

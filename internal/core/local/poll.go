@@ -147,6 +147,11 @@ func (c *Core) polled(t *Task, seen Polled) {
 		if vm.Running && t.Action.(Poll).VM != "" {
 			delete(c.checks.stopped, name)
 		}
+		if !slices.Contains(seen.ShutDown, name) {
+			delete(c.checks.offWhileFrozen, name)
+		} else if m.Services[name].Frozen || c.paused() {
+			c.checks.offWhileFrozen[name] = true
+		}
 		lost := !c.lostAt.IsZero() && (c.hadQuorum || c.now.Sub(c.lostAt) > lostTime)
 		isolated := c.isolation.stopping && svc.VM == nil
 		if vm.Running && (lost || isolated || m.FabricFenced(c.local)) {

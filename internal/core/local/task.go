@@ -71,6 +71,7 @@ func (c *Core) execute(a rgmanager.Action) {
 	case rgmanager.Find:
 		c.start(c.task(a, ""))
 	case rgmanager.Start:
+		delete(c.checks.offWhileFrozen, a.Service)
 		c.queue(c.task(a, a.Service))
 	case rgmanager.Stop:
 		if a.Hard && c.Disarmed() {

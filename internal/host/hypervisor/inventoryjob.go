@@ -74,7 +74,7 @@ func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
 		// stopped.
 		return "", ignore(ignore(err, libvirt.ERR_NO_SUPPORT), libvirt.ERR_OPERATION_INVALID)
 	case found.paused:
-		return fmt.Sprintf("the VM is paused and has not run on this node, so a migration could crash QEMU; run 'virsh resume %s' first", vm), nil
+		return fmt.Sprintf("the VM is paused and has not run on this node, so a migration could crash QEMU; run 'virsh resume %s' there or 'clusvcadm --resume vm:%[1]s' first", vm), nil
 	case found.domain.AgentConnected():
 		if frozen, _ := isFrozen(ctx, c, vm); frozen { // an agent that does not answer delays no move
 			return "", cluster.BusyError(fmt.Sprintf("its file systems are frozen; wait for the backup, or run 'virsh domfsthaw %s'", vm))

@@ -93,4 +93,11 @@ func (p guestPair) shutDownFromInside(t *testing.T) {
 	}
 	p.wantRecoveries(t, "app", 1)
 	run(t, p.host1, "clusvcadm", "-e", "vm:app")
+
+	t.Log("a cold backup")
+	shell(t, p.owner(t, "app"), "clusvcadm -Z vm:app")
+	awaitScript(t, p.inGuest(t, "app", "poweroff -f"), "virsh domstate app | grep 'shut off'")
+	began = time.Now()
+	shell(t, p.host1, "sleep 3; clusvcadm -U vm:app")
+	awaitEntry(t, p.host1, "app", "recover", began)
 }
