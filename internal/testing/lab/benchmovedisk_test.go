@@ -13,7 +13,7 @@ import (
 // The pause is the time between libvirt's events.
 func BenchmarkMoveDisk(b *testing.B) {
 	l := cordRack(b, timing.DeviceTimeout)
-	owner, w := l.Hosts[0], writer{name: "web", share: newShare(b, "images")}
+	owner, w := l.Hosts[0], writer{name: "web", share: newShare(b, "pair")}
 	for _, h := range l.Hosts {
 		w.share.mount(b, h)
 	}
