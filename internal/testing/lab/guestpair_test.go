@@ -21,7 +21,6 @@ var agentGuests = []string{"dc", "db", "app"}
 // newGuestPair starts the cluster with the given <vm> elements. Each guest has a display and a network interface,
 // whose driver is in its root directory.
 func newGuestPair(t *testing.T, vms string) guestPair {
-	prereq.Long(t)
 	prereq.Programs(t, "qemu-ga")
 	p := guestPair{newWitnessPair(t), sharePath("pair")}
 	const devices = "<video><model type='vga'/></video><interface type='ethernet'><model type='virtio'/><rom enabled='no'/></interface>"

@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // idleGuest is the script that ends the disk requests of a guest from defineAgentGuest.
@@ -15,6 +17,7 @@ const sendPackets = "for m in failover net_failover virtio_net; do insmod /$m.ko
 
 // TestHungGuest panics one guest, while the others do what only looks like a hang.
 func TestHungGuest(t *testing.T) {
+	prereq.Long(t)
 	vms := ""
 	for _, name := range agentGuests {
 		vms += `<vm name="` + name + `" heartbeat="agent" fault_timeout="60"/>`

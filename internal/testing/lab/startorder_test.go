@@ -4,10 +4,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestStartOrder runs a chain of three guests through a cold start, the guest requests, a failover and a planned stop.
 func TestStartOrder(t *testing.T) {
+	prereq.Long(t)
 	flag, began := sharePath("pair")+"/db-ready", time.Now()
 	p := newGuestPair(t, `<vm name="app" after="vm:dc,vm:db" guest_shutdown="disable"/>`+
 		`<vm name="db" after="vm:dc" ready_program="rm `+flag+`"/><vm name="dc" ready="agent" ready_delay="2"/>`)

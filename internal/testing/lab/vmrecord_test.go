@@ -152,6 +152,12 @@ func TestSameVM(t *testing.T) {
 		wantOutput(t, h, "virsh snapshot-current win --name; virsh checkpoint-list win; virsh domblklist win", "backup", "monday", "win.overlay")
 	}
 
+	// A crash breaks the bitmap. The name is free again only if both the checkpoint and its bitmap were deleted.
+	renewCheckpoint := func(h *Host) {
+		t.Helper()
+		shell(t, h, "clusvcadm --sync vm:win && virsh checkpoint-create-as win monday")
+	}
+
 	shell(t, host1, "virsh snapshot-create-as win backup --disk-only --atomic --diskspec vda,file="+SharedDir+"/win.overlay && virsh checkpoint-create-as win monday")
 	guest.write(t, host1, "after a snapshot")
 
@@ -168,6 +174,7 @@ func TestSameVM(t *testing.T) {
 	must(t, host1.PowerOff())
 	guest.awaitWrite(t, host2, "after a power failure")
 	awaitService(t, vmDeadline, "vm:win", "started "+host2.ClusterName(), host2)
+	renewCheckpoint(host2)
 	wantMetadata(host2)
 
 	owner := host2
@@ -178,6 +185,7 @@ func TestSameVM(t *testing.T) {
 		c.powerCycle(t) // without --sync: host2 hands the state over from its own disk
 		enable(t, host1, "win")
 		guest.awaitWrite(t, host1, "after a restart of all nodes")
+		renewCheckpoint(host1)
 		wantMetadata(host1)
 		owner = host1
 	}
