@@ -36,3 +36,22 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 	}
 	return about
 }
+
+// queueStop queues a stop. A hard one does not wait for the current task of its service.
+func (c *Core) queueStop(a rgmanager.Stop) {
+	if a.Hard && c.Disarmed() {
+		return
+	}
+	if under := c.work[a.Service]; a.Hard && len(under) > 0 && c.withdraw(under[0]) {
+		c.next(under[0])
+	}
+	if under := c.work[a.Service]; a.Hard && len(under) > 0 { // interrupt the running task
+		c.emit(Cancel{Task: under[0]})
+		if polite, ok := under[0].Action.(rgmanager.Stop); ok {
+			if under[0].replaced = true; !a.Forced { // a forced stop has a job of its own
+				a.Op = polite.Op
+			}
+		}
+	}
+	c.queue(c.task(a, a.Service))
+}

@@ -84,10 +84,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 		return StillHere, err
 	}
 	flags, params, err := migration(svc.VM, m.Defined && h.definitionMoves(ctx, svc))
-	if err != nil {
-		return StillHere, err
-	}
-	if err := conf.Migratable(here.uri); err != nil {
+	if err = cmp.Or(err, conf.Migratable(here.uri)); err != nil {
 		return StillHere, err
 	}
 	to, err := target(svc.VM, node)
