@@ -11,10 +11,11 @@ import (
 )
 
 // basePolicy is the least that secilc accepts. It grants nothing to the types that a test adds.
-const basePolicy = `(class file (getattr open read write append ioctl map execute execute_no_trans)) (class dir (getattr open read search))
+const basePolicy = `(class file (getattr open read write append ioctl map execute execute_no_trans create unlink))
+(class dir (getattr open read search create write add_name remove_name)) (class lnk_file (read getattr))
 (class sock_file (getattr write)) (class fifo_file (getattr read write ioctl)) (class unix_stream_socket (connectto))
 (class fd (use)) (class process (transition dyntransition signal sigkill sigchld))
-(classorder (file dir sock_file fifo_file unix_stream_socket fd process))
+(classorder (file dir lnk_file sock_file fifo_file unix_stream_socket fd process))
 (sensitivity s0) (sensitivityorder (s0)) (user system_u) (role object_r) (userrole system_u object_r)
 (userlevel system_u (s0)) (userrange system_u ((s0) (s0))) (type kernel_t) (roletype object_r kernel_t) (allow kernel_t self (fd (use)))
 (sid kernel) (sidorder (kernel)) (sidcontext kernel (system_u object_r kernel_t ((s0) (s0))))
@@ -86,6 +87,7 @@ func TestSELinuxModule(t *testing.T) {
 	}
 	p.want("allow", "dlm_controld", "cluster_exec", "file", "execute_no_trans")
 	p.want("allow", "virtd virtqemud drbd", "cluster", "process", "transition")
+	p.want("allow", "virtd virtqemud", "cluster_var_run", "file", "create unlink")
 	p.want("type_transition", "virtd virtqemud drbd", "cluster_exec", "process", "cluster_t")
 	if n := strings.Count(p.rules, "type_transition"); n != 3 {
 		t.Errorf("%d domains can become cluster_t; want 3", n)
