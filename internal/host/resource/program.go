@@ -151,6 +151,10 @@ func (g Program) spawn(ctx context.Context, c Call, env []string, path string, a
 		failed.Cause = err.Error()
 		return failed
 	}
+	if errors.Is(context.Cause(ctx), errLimit) { // an earlier program of the action has used up the time
+		failed.After = c.Limit
+		return failed
+	}
 	child, err := proc.Start(cmd)
 	if err != nil {
 		failed.Code, failed.Cause, failed.Refused = notInstalled, err.Error(), true
