@@ -9,7 +9,7 @@ import (
 )
 
 // TestManual plays the examples of docs/simulate.md, and looks for every
-// command in cmand(8).
+// command in cmand-simulate(8).
 func TestManual(t *testing.T) {
 	data, err := os.ReadFile("../../../docs/simulate.md")
 	if err != nil {
@@ -25,11 +25,11 @@ func TestManual(t *testing.T) {
 			t.Errorf("%s\n%v", e[1], err)
 		}
 	}
-	data, err = os.ReadFile("../../../man/cmand.8")
+	data, err = os.ReadFile("../../../man/cmand-simulate.8")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, reference, _ := strings.Cut(string(data), "\n.Sh WHAT-IF\n")
+	_, reference, _ := strings.Cut(string(data), "\n.Sh COMMANDS\n")
 	reference, _, _ = strings.Cut(reference, "\n.Sh ")
 	for _, v := range slices.Concat(verbs, otherVerbs) {
 		if !regexp.MustCompile(`(?m)\b(Li|Ql) ` + regexp.QuoteMeta(v.usage()) + `( [,.]|$)`).MatchString(reference) {

@@ -46,7 +46,8 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "doctor", Usage: "check the nodes for problems", HideHelpCommand: true,
 		UsageText: "cmand doctor [--local] [--json]\n\nGlobal options, such as --config, must precede the word doctor.\n" +
-			"With more than five nodes, only a sample of the node pairs is checked for SSH and the MTU.\n\n" +
+			"With more than five nodes, only a sample of the node pairs is checked for SSH and the MTU.\n" +
+			"cmand-doctor(8) lists the checks.\n\n" +
 			"Example: cmand doctor --local",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "local", Usage: "check only this node", Destination: &local},
@@ -249,7 +250,7 @@ func (v *visit) text(w io.Writer) error {
 	return v.verdict()
 }
 
-// json prints the document of --json (cmand(8), "DOCTOR"). Fields may be added, but none may change while
+// json prints the document of --json (see cmand-doctor(8)). Fields may be added, but none may change while
 // schema is 1.
 func (v *visit) json(w io.Writer) error {
 	document := struct {

@@ -110,12 +110,12 @@ func TestDoctorAlone(t *testing.T) {
 }
 
 func TestDoctorUsageAndManualAgree(t *testing.T) {
-	page, err := os.ReadFile("../../../man/cmand.8")
+	page, err := os.ReadFile("../../../man/cmand-doctor.8")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, usage, _ := cmand("doctor", "--help")
-	_, part, _ := strings.Cut(string(page), ".Sh DOCTOR")
+	_, part, _ := strings.Cut(string(page), ".Sh DESCRIPTION")
 	for _, option := range []string{"local", "json"} {
 		if !strings.Contains(usage, "--"+option) || !strings.Contains(part, "Fl -"+option) {
 			t.Errorf("--%s is not in both", option)

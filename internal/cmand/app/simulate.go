@@ -46,7 +46,7 @@ func simulateCommand(out, errs io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "simulate", Usage: "show what the cluster would do", HideHelpCommand: true,
 		UsageText: "cmand simulate [--config FILE] [--script FILE] [--cold] [--sizes]\n\n" +
-			"Commands are read from the script or from standard input; \"help\" lists them.\n\n" +
+			"Commands are read from the script or from standard input; \"help\" lists them. See cmand-simulate(8).\n\n" +
 			"Example: echo 'eligibility vm:web' | cmand simulate --config next.conf",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "read cluster.conf from `FILE`", Value: "/etc/cluster/cluster.conf", Destination: &s.config},

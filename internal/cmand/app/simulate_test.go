@@ -22,11 +22,11 @@ func TestScript(t *testing.T) {
 
 func TestSimulateUsageAndManualAgree(t *testing.T) {
 	_, usage, _ := cmand("simulate", "--help")
-	page, err := os.ReadFile("../../../man/cmand.8")
+	page, err := os.ReadFile("../../../man/cmand-simulate.8")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, part, _ := strings.Cut(string(page), ".Sh WHAT-IF")
+	_, part, _ := strings.Cut(string(page), ".Sh DESCRIPTION")
 	part, _, _ = strings.Cut(part, ".Sh ")
 	options := regexp.MustCompile(`(?m)^   --([a-z-]+)`).FindAllStringSubmatch(usage, -1)
 	if len(options) < 4 {

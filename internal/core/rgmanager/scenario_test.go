@@ -12,7 +12,7 @@ import (
 
 // TestScenario plays the files of testdata/scenario. Each command of a file
 // says what happens, and below the dashes stands what the cluster then does;
-// cmand(8) explains the commands. After each event a replica that went
+// cmand-simulate(8) explains the commands. After each event a replica that went
 // through a snapshot must act alike, and no service may run twice.
 func TestScenario(t *testing.T) {
 	files, err := filepath.Glob("testdata/scenario/*.txt")

@@ -82,7 +82,7 @@ func TestManualPagesAreFound(t *testing.T) {
 	for line := range strings.Lines(string(out)) {
 		found = append(found, strings.Fields(line)[0])
 	}
-	want := []string{"cluster.conf"}
+	want := []string{"cluster.conf", "cmand-doctor", "cmand-simulate"}
 	for name := range commands(t) {
 		want = append(want, name)
 	}
