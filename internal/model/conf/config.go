@@ -45,6 +45,7 @@ type Config struct {
 	StatusPollInterval time.Duration // default 10 s
 	Limits             Limits
 	Placement          Placement
+	Balance            Balance
 
 	// InquorateTimeout is <rm inquorate_timeout>, a Fangnetz extension. A node that still runs a VM this
 	// long after losing quorum resets itself. The default is 60 s.
@@ -240,6 +241,7 @@ type VM struct {
 	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0 means DefaultMaxDowntime
 	Memory            MemoryPath    `json:"-"` // migration_transport and migration_network
 	NoAutoConverge    bool          `json:"-"` // migrate_auto_converge="no"
+	NoBalance         bool          `json:"-"` // balance="no"
 	FaultTimeout      time.Duration `json:"-"` // fault_timeout of the VM, or else of <rm>; 0 means off
 	Guest             Guest         `json:"-"`
 }

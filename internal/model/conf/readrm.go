@@ -29,7 +29,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	r.wholeSeconds(rm, "busy_timeout", &c.BusyTimeout)
 	r.toggle(rm, consoleToggle, &c.OperatorConsole)
 	r.toggle(rm, guestShutdownToggle, &r.set.services["vm"].VM.Guest.StaysOff)
-	c.Placement = r.placement(rm)
+	c.Placement, c.Balance = r.placement(rm), r.balance(rm)
 	var shutdown time.Duration
 	if r.ticks(rm, "shutdown_timeout", time.Second, 1, &shutdown); shutdown > 0 {
 		c.ShutdownTimeout, c.ShutdownTimeoutSet = shutdown, true
@@ -271,6 +271,7 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.yes(e, "no_kill", &vm.NoKill)
 	r.wholeSeconds(e, "fault_timeout", &vm.FaultTimeout)
 	r.convergence(e, &vm)
+	r.balanceOptOut(e, &vm)
 	r.guest(e, &vm.Guest)
 	r.transport(e, &vm.Memory)
 	vm.Memory.Direct = vm.Memory.Direct && !vm.Tunnelled

@@ -168,6 +168,8 @@ var rmRules = []Rule{
 				"With memory, it is the node whose memory will be least full, and a VM that fits on no node waits until there is room.", Extension},
 			{"memory_reserve", Number, "MiB", "", "Memory of each node that is not available to VMs. The default is 10% of the node's memory, at most 4096.", Extension},
 			{"memory_overcommit", Number, "percent", "100", "How much of a node's memory, after the reserve, can be allocated to VMs; 100 to 1000.", Extension},
+			{"balance", "off|advise|auto", "", "off", "With auto, the cluster live-migrates VMs off nodes whose CPUs stay busy, and evens out memory after a failed node has returned. With advise, it only shows the migration.", Extension},
+			{"balance_threshold", Number, "percent", "85", "CPU use above which a node becomes busy; 10 to 99.", Extension},
 			{"shutdown_policy", "stop|migrate|freeze", "", "stop", "What happens to a node's services when the host shuts down or reboots. With stop, they are stopped and then started on other nodes. " +
 				"With migrate, VMs are live-migrated and return when the node rejoins; whatever cannot move in time is stopped. " +
 				"With freeze, they are stopped and frozen, and start again on the same node when it rejoins.", Extension},
@@ -236,6 +238,7 @@ var vmAttributes = []Attribute{
 	{"migrate", "live|pause", "", "live", "Whether the VM keeps running (live) or is paused during migration.", RHCS},
 	{"migrate_options", Text, "", "", "Options of virsh migrate, such as --bandwidth 100, --parallel (four streams) or --parallel-connections 8 (1 to 16). An unsupported option makes the migration fail.", RHCS},
 	{"migrate_max_downtime", Number, "ms", "2000", "Longest pause that a live migration may plan for its switchover. The allowed pause starts at 300 ms and rises only for a busy guest; see Migrations in cmand(8).", Extension},
+	{"balance", YesNo, "", "yes", "Whether balancing by load may migrate this VM.", Extension},
 	{"migrate_auto_converge", YesNo, "", "yes", "Throttle the CPUs of a guest that changes its memory too quickly for a live migration.", Extension},
 	{"fault_timeout", Number, "s", "", "Overrides fault_timeout of the rm element for this VM. 0 means never.", Extension},
 	{"ready", "started|agent", "", "started", "When the VM is ready for the services that start after it: when QEMU runs, or when its guest agent has connected.", Extension},

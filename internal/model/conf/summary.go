@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,6 +48,7 @@ func (d *Document) summaries() []summary {
 		property{key: "disabled", value: bit(c.Disabled)}, property{key: "remember_state", value: bit(c.RememberState)},
 		property{key: "placement", value: c.Placement.policyText()}, property{key: "memory_reserve", value: c.Placement.reserveText()},
 		property{key: "memory_overcommit", value: strconv.Itoa(100 + c.Placement.ExtraPercent)},
+		property{key: "balance", value: cmp.Or(c.Balance.Mode, "off")}, property{key: "balance_threshold", value: strconv.Itoa(c.Balance.Threshold())},
 		property{key: "fault_timeout", value: sec(c.FaultTimeout)}, property{key: "fault_fencing", value: bit(c.FaultFencing)},
 		property{key: "failback_delay", value: sec(c.FailbackDelay)},
 		property{key: "start_guard", value: bit(c.StartGuard)}, property{key: "busy_timeout", value: sec(c.BusyTimeout)}, consoleToggle.property(c.OperatorConsole),
@@ -168,7 +170,7 @@ func (s Service) properties() []property {
 			property{key: "tunnelled", value: yes(vm.Tunnelled)}, property{key: "migration_mapping", value: vm.Mapping}, property{key: "use_virsh", value: vm.UseVirsh},
 			property{key: "status_program", hidden: vm.StatusProgram}, property{key: "hypervisor", value: vm.Hypervisor},
 			property{key: "hypervisor_uri", value: vm.HypervisorURI}, property{key: "migration_uri", value: vm.MigrationURI}, property{key: "no_kill", value: yes(vm.NoKill)},
-			property{key: "fault_timeout", value: sec(vm.FaultTimeout)},
+			property{key: "fault_timeout", value: sec(vm.FaultTimeout)}, property{key: "balance", value: yes(!vm.NoBalance)},
 			property{key: "start timeout", value: sec(vm.StartTimeout)}, property{key: "stop timeout", value: sec(vm.StopTimeout)},
 			property{key: "migrate timeout", value: vm.migrateTimeoutText()}, property{key: "migrate_auto_converge", value: yes(!vm.NoAutoConverge)},
 			property{key: "migrate_max_downtime", value: strconv.FormatInt(vm.DowntimeLimit().Milliseconds(), 10)},
