@@ -24,7 +24,7 @@ type verb struct {
 var verbs = slices.Concat(
 	[]verb{
 		{name: "cluster", text: "cluster.conf", help: "load the cluster.conf that follows, with all nodes down, in manual mode", run: (*World).reset},
-	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, rebootVerbs, capacityVerbs, healthVerbs, toolVerbs, guestVerbs, questionVerbs)
+	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, rebootVerbs, capacityVerbs, loadVerbs, healthVerbs, toolVerbs, guestVerbs, questionVerbs)
 
 // Do executes one command and returns its output: one action per line, or the answer to a query. Log lines,
 // history entries and probes are omitted unless the command is prefixed with `verbose`. `text` is the inline

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/balance"
 	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -52,6 +53,7 @@ type World struct {
 	stuck        map[string]bool // types of operation that hang, such as "start"
 	stuckActions []rgmanager.Action
 	sizes        sizes
+	loads        map[string]balance.Use // by service name or node ID
 	fences       []rgmanager.Fence
 	timers       []rgmanager.Wait
 	now          rgmanager.Time
@@ -73,6 +75,7 @@ const maxSteps = 100_000
 func New(config string) (*World, error) {
 	w := &World{config: config, now: 1_000_000, hosts: simhost.NewWorld(), sizes: newSizes(), known: map[string]bool{}, clockAhead: map[cluster.NodeID]rgmanager.Time{}, stuck: map[string]bool{}}
 	w.epochs, w.confirmed = map[cluster.NodeID]epoch.Epochs{}, map[cluster.NodeID]rgmanager.IntentStored{}
+	w.loads = map[string]balance.Use{}
 	doc, err := conf.Parse("cluster.conf", []byte(config))
 	if err != nil {
 		return nil, err

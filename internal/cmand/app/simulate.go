@@ -45,7 +45,7 @@ func simulateCommand(out, errs io.Writer) *cli.Command {
 	s := simulation{in: os.Stdin, out: out, errs: errs}
 	return &cli.Command{
 		Name: "simulate", Usage: "show what the cluster would do", HideHelpCommand: true,
-		UsageText: "cmand simulate [--config FILE] [--script FILE] [--cold] [--sizes]\n\n" +
+		UsageText: "cmand simulate [--config FILE] [--script FILE] [--cold] [--sizes]\ncmand simulate --load TRACE\n\n" +
 			"Commands are read from the script or from standard input; \"help\" lists them. See cmand-simulate(8).\n\n" +
 			"Example: echo 'eligibility vm:web' | cmand simulate --config next.conf",
 		Flags: []cli.Flag{
@@ -53,11 +53,18 @@ func simulateCommand(out, errs io.Writer) *cli.Command {
 			&cli.StringFlag{Name: "script", Usage: "read commands from `FILE`", Destination: &s.script},
 			&cli.BoolFlag{Name: "cold", Usage: "start with all nodes offline", Destination: &s.cold},
 			&cli.BoolFlag{Name: "sizes", Usage: "take the sizes of nodes and VMs from the running cluster", Destination: &s.sizes},
+			&cli.StringFlag{Name: "load", Usage: "print the migrations with which balancing answers the CPU load in the JSON file `TRACE`"},
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return usageError{fmt.Errorf("unexpected argument %q", c.Args().First())}
+			}
+			if c.IsSet("load") {
+				if len(c.LocalFlagNames()) > 1 {
+					return usageError{errors.New("--load takes its cluster from the trace, and cannot be combined with other options")}
+				}
+				return replayLoad(c.String("load"), out, errs)
 			}
 			if s.sizes {
 				if err := s.askSizes(c); err != nil {

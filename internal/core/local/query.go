@@ -65,3 +65,9 @@ func (c *Core) SetAge(st *cluster.Status, now time.Time) {
 		st.Manager.ServiceRefusal, st.Manager.MemberRefusal = cluster.TryAgain, cluster.TryAgain
 	}
 }
+
+// WantsLoad reports whether this node must report its load now.
+func (c *Core) WantsLoad() bool {
+	m := c.Manager()
+	return m != nil && m.Quorate && m.WantsLoad() && c.InStep()
+}

@@ -85,6 +85,8 @@ type (
 		Within time.Duration
 		// Force disregards holds and ends libvirt jobs. Otherwise the node refuses a busy VM with Done.Busy.
 		Force bool `json:",omitempty"`
+		// Unthrottled makes the migration fail rather than slow the guest's CPUs.
+		Unthrottled bool `json:",omitempty"`
 	}
 
 	// Convalesce restarts the failed non-critical resources of a running service. The node answers with

@@ -109,7 +109,7 @@ func (m *Manager) postpone(s *service, ev Done) bool {
 	}
 	m.transition(s, cluster.Started)
 	s.Busy, s.Vacated = ev.Busy, 0
-	if failsBack := j.Drain == 0 && j.Target != 0 && !j.rebalances(); failsBack {
+	if failsBack := j.Drain == 0 && j.Target != 0 && !j.rebalances() && !j.balances(); failsBack {
 		s.Offers = s.Offers.With(j.Target)
 	}
 	j.Interrupted, j.postponed, j.Fault = true, true, reason.New(whyBusy, ev.Busy)

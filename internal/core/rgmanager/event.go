@@ -425,7 +425,7 @@ var eventTypes = []Event{
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
-	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{},
+	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

@@ -67,6 +67,7 @@ var whyReturnsAfterDelay = reason.Define("returns-after-delay", "will move back 
 // noteNodeFailed records that a node was lost, or that its storage or uplink has failed.
 func (m *Manager) noteNodeFailed(id cluster.NodeID) {
 	m.node(id).Failed = m.conf.FailbackDelay > 0
+	m.noteEmptied(m.node(id))
 }
 
 // beginProbation starts the failback_delay timer for a failed node that is working again.

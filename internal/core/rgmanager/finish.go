@@ -31,6 +31,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	m.markActive(s)
 	s.Job = nil
 	m.freeSlot()
+	m.noteMove(s, j, owner)
 	awaitedBy := j.Drain
 	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && !m.node(j.Target).Drained {
 		awaitedBy = j.Target

@@ -57,6 +57,8 @@ func (j *job) what() string {
 		return "undrain"
 	case j.Drain != 0 && j.Kind != recovery:
 		return "drain"
+	case j.balances():
+		return "balance"
 	case j.rebalances():
 		return string(cluster.Rebalance)
 	case j.Kind == migrate || j.Kind == relocate:

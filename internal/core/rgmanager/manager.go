@@ -61,13 +61,18 @@ type Manager struct {
 	slotFreed bool
 	// movesDue is set if any waiting drain or return may have become possible.
 	movesDue bool
+	// balanceDue is set if the balancer has new figures, or has completed a migration.
+	balanceDue bool
+	// reports counts the protection reports of the balancer's current decision.
+	reports int
 	// prompted lists the services that the next Manager.reconcileMoves reads.
 	prompted []*service
 
 	// forecasting is set in the copy on which Manager.SimulateDrain simulates a drain, and forecastObstacles is the result.
 	forecasting       bool
 	forecastObstacles obstacles
-	// planHeld is set in a copy in which a rolling reboot takes no further step, but still gives its node back.
+	// planHeld is set in a copy in which the balancer and a rolling reboot take no further step. The reboot still
+	// gives its node back.
 	planHeld bool
 
 	// violation records the first invariant violation, such as a state transition that is missing from the
@@ -182,6 +187,7 @@ func (m *Manager) Step(ev Event) []Action {
 	m.prepareActiveSet(ev)
 	m.movesDue = !keepsActiveSet(ev)
 	m.apply(ev)
+	m.followBalanceMode()
 	m.finishStep()
 	m.issuePowerOns()
 	// Most events of a failover are probe results (Found). They change no timer unless they let a waiting
@@ -264,6 +270,8 @@ func (m *Manager) apply(ev Event) {
 		m.Tracker.DiskRead(m.quorumView(), ev.Ring, cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed})
 	case Measured:
 		m.measured(ev.Node, ev.Measurement)
+	case LoadSampled:
+		m.loadSampled(ev)
 	case HealthChanged:
 		m.healthChanged(ev)
 	case FenceChecked, Audited:

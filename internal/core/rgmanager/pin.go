@@ -17,6 +17,7 @@ const (
 	forFailback
 	forShutdown // the live migration only; a VM that it cannot move is stopped
 	forRebalance
+	forBalance
 	forRebootStop
 	forDependencyStop
 )
@@ -47,6 +48,10 @@ const (
 	pinOwnerUnreported
 	pinOwnerLacksLibvirt
 	pinGuestBusy
+	pinArrivesPaused
+	pinOptedOut
+	pinRests
+	pinUnsettled
 )
 
 // pins lists the conditions that block each cause. The first one that holds is reported, so the order is part of the
@@ -68,6 +73,8 @@ var pins = [...][]pin{
 	forRebalance:      {pinBusy, pinNotStarted, pinFrozen, pinUnlocated, pinStorageHangs, pinRemoved, pinCannotMigrate, pinMigrationPauses, pinGuestBusy},
 	forRebootStop:     {pinBusy, pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinGuestBusy},
 	forDependencyStop: {pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinOwnerUnreported},
+	forBalance: {pinBusy, pinNotStarted, pinRemoved, pinCannotMigrate, pinOptedOut, pinMigrationPauses, pinArrivesPaused, pinFrozen,
+		pinUnlocated, pinStorageHangs, pinGuestBusy, pinOwnerLacksLibvirt, pinRests, pinUnsettled},
 }
 
 // pinned returns the first condition that keeps a service on its owner despite a cause, or unpinned.
@@ -126,6 +133,15 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 		return s.Busy != ""
 	case pinOwnerLacksLibvirt:
 		return m.awaitsLibvirt(s, s.Owner)
+	case pinArrivesPaused:
+		return s.migratory() && s.conf.VM.ArrivesPaused()
+	case pinOptedOut:
+		return s.migratory() && s.conf.VM.NoBalance
+	case pinRests:
+		return m.Now < s.Load.RestsUntil
+	case pinUnsettled:
+		unmeasured := s.Load.Samples == 0 || s.Demand.Memory == 0
+		return unmeasured || s.Home != 0 || s.booting() || s.Impairment.Fault != ""
 	}
 	return false
 }

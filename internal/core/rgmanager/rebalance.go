@@ -100,15 +100,20 @@ func (m *Manager) rebalanceMove() (*service, *job) {
 	case m.anyNode((*node).victim):
 		m.endRebalance(cluster.FencePending, "")
 	default:
-		return m.improve(m.safeImprovement())
+		untried := func(s *service, id cluster.NodeID) bool { return r.mayTry(s.name, id) }
+		return m.improve(m.safeImprovement(func(risky riskyMoves) improvement { return m.bestImprovement(risky, untried) }))
 	}
 	return nil, nil
 }
 
-func (m *Manager) improve(next improvement, skipped []string) (*service, *job) {
+func (m *Manager) improve(next improvement, skipped []skippedMove) (*service, *job) {
 	s := next.service
 	if s == nil {
-		m.endRebalance(cluster.Success, "", skipped...)
+		var lines []string
+		for _, move := range skipped[:min(len(skipped), maxOthers)] {
+			lines = append(lines, fmt.Sprintf("%s was not moved to %s, because that would add a risk. %s", move.service.name, m.nodeName(move.target), move.risk))
+		}
+		m.endRebalance(cluster.Success, "", lines...)
 		return nil, nil
 	}
 	why := reason.New(whyUneven, m.nodeName(s.Owner), m.nodeName(next.target))
@@ -145,8 +150,8 @@ func (m *Manager) endRebalance(result cluster.Result, interruption string, skipp
 	m.addHistory(cluster.Entry{Began: r.Began, What: string(cluster.Rebalance), By: r.Request.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
 }
 
-// bestImprovement returns the most useful migration; its service is nil if there is none.
-func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
+// bestImprovement returns the most useful migration that `suits` accepts; its service is nil if there is none.
+func (m *Manager) bestImprovement(risky riskyMoves, suits func(*service, cluster.NodeID) bool) (chosen improvement) {
 	online := m.eligible()
 	for _, s := range m.order {
 		if !online.Has(s.Owner) || m.pinned(s, forRebalance) != unpinned {
@@ -155,15 +160,23 @@ func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 		for _, id := range online {
 			next, helps := m.benefit(s, id, online)
 			leads := helps && (chosen.service == nil || next.compare(chosen) > 0)
-			if !leads || m.changesCPU(s, id) || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
-				continue
-			}
-			if m.mayTry(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed() {
+			if leads && !risky.covers(s, id) && suits(s, id) && m.acceptsOptionalMove(s, id, online) {
 				chosen = next
 			}
 		}
 	}
 	return chosen
+}
+
+// acceptsOptionalMove reports whether a node can take a running VM that could as well stay where it is.
+func (m *Manager) acceptsOptionalMove(s *service, id cluster.NodeID, online cluster.NodeIDs) bool {
+	return !m.changesCPU(s, id) && m.mayTry(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed()
+}
+
+// domainScore returns how the service's failover domain rates a node, wherever the service runs.
+func (s *service) domainScore(id cluster.NodeID, online cluster.NodeIDs) placement.Score {
+	score, _ := s.domain.Score(id, 0, online)
+	return score
 }
 
 // benefit rates the migration of a VM to a node. Only anti-affinity can justify a move to a node that the
@@ -172,15 +185,11 @@ func (m *Manager) benefit(s *service, id cluster.NodeID, online cluster.NodeIDs)
 	from, to := m.capacity(s.Owner), m.capacity(id)
 	source, target := load(from, 0), load(to, s.Demand.Memory)
 	i := improvement{service: s, target: id, separated: m.comparePeers(s, s.Owner, id), relief: source - max(target, load(from, -s.Demand.Memory))}
-	rating := func(id cluster.NodeID) placement.Score {
-		score, _ := s.domain.Score(id, 0, online)
-		return score
-	}
 	if i.separated != 0 {
-		i.score = rating(id)
+		i.score = s.domainScore(id, online)
 		return i, i.separated > 0
 	}
 	uneven := load(to, 0)*100 <= source*maxTargetLoadBefore && target*100 <= source*maxTargetLoadAfter
 	worthwhile := to != nil && i.relief > 0 && (uneven || source > fullLoad)
-	return i, worthwhile && rating(id) >= rating(s.Owner)
+	return i, worthwhile && s.domainScore(id, online) >= s.domainScore(s.Owner, online)
 }

@@ -1,7 +1,6 @@
 package rgmanager
 
 import (
-	"fmt"
 	"slices"
 
 	"fangnetz/internal/model/cluster"
@@ -16,6 +15,8 @@ import (
 // Reports run on the event loop, and each takes about 10 µs per service and node.
 const riskBudget = 50_000
 
+func (m *Manager) affordableChecks() int { return max(1, riskBudget/max(1, len(m.order)*len(m.Nodes))) }
+
 // riskyMoves maps a target to the memory size of the smallest VM whose migration there adds a risk.
 type riskyMoves map[cluster.NodeID]cluster.MiB
 
@@ -26,38 +27,41 @@ func (r riskyMoves) covers(s *service, target cluster.NodeID) bool {
 	return found && s.Demand.Memory >= size
 }
 
-// safeImprovement returns the most useful migration that adds no risk, and messages that describe the
-// skipped migrations.
-func (m *Manager) safeImprovement() (next improvement, skipped []string) {
+// skippedMove is a migration and a risk that it would add.
+type skippedMove struct {
+	improvement
+	risk cluster.Risk
+}
+
+// safeImprovement returns the first proposal of `best` that adds no risk, and the proposals that it has skipped.
+func (m *Manager) safeImprovement(best func(riskyMoves) improvement) (next improvement, skipped []skippedMove) {
 	risky := riskyMoves{}
 	var before []cluster.Risk
-	for range max(1, riskBudget/max(1, len(m.order)*len(m.Nodes))) {
-		if next = m.bestImprovement(risky); next.service == nil {
+	for range m.affordableChecks() {
+		if next = best(risky); next.service == nil {
 			return next, skipped
 		}
 		added := m.risksAfter(next)
 		if len(added) > 0 && len(risky) == 0 {
-			before = m.risksAfter(improvement{})
+			before = m.risksAfter()
 		}
 		if added = newRisks(before, added); len(added) == 0 {
 			return next, skipped
 		}
 		risky[next.target] = next.service.Demand.Memory
-		if len(skipped) < maxOthers {
-			skipped = append(skipped, fmt.Sprintf("%s was not moved to %s, because that would add a risk. %s", next.service.name, m.nodeName(next.target), added[0]))
-		}
+		skipped = append(skipped, skippedMove{next, added[0]})
 	}
 	return improvement{}, skipped
 }
 
-// risksAfter returns the risks in the protection report after a migration. If move is the zero value, it
-// returns the current risks.
-func (m *Manager) risksAfter(move improvement) []cluster.Risk {
+// risksAfter returns the risks in the protection report after the given migrations.
+func (m *Manager) risksAfter(moves ...improvement) []cluster.Risk {
+	m.reports++
 	t, err := m.forecast()
 	if err != nil {
 		return nil // this should not happen, because the state has been encoded before
 	}
-	if move.service != nil {
+	for _, move := range moves {
 		t.m.adopt(t.m.Services[move.service.name], move.target)
 	}
 	report, _ := t.m.Protection("") // Protection fails only if Manager.forecast does, as above

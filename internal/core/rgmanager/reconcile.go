@@ -22,7 +22,7 @@ type prompts struct {
 	listed    bool            // the service is in Manager.prompted
 	shutdown  bool            // its owner is being emptied, and the policy asks for a migration
 	fault     bool            // its fault_timeout has expired
-	rebalance *job            // the next migration of a rebalance
+	rebalance *job            // the next migration of a rebalance or of the balancer
 	offers    cluster.NodeIDs // nodes that have become available for a failback
 }
 
@@ -47,6 +47,9 @@ func (m *Manager) reconcileMoves() {
 		m.reconcileMove(s, p)
 	})
 	if s, j := m.rebalanceMove(); j != nil {
+		m.reconcileMove(s, prompts{rebalance: j})
+	}
+	if s, j := m.balanceMove(); j != nil {
 		m.reconcileMove(s, prompts{rebalance: j})
 	}
 }

@@ -21,6 +21,8 @@ type service struct {
 	// Demand is the memory and CPUs that the service needs. It is zero if the size is unknown or the service
 	// contains no VM.
 	Demand demand `json:",omitzero"`
+	// Load is zero while balancing by load is off.
+	Load vmLoad `json:",omitzero" since:"13"`
 	// booked lists the nodes on which Manager.ledger counts the service's memory and CPUs as allocated.
 	booked cluster.NodeIDs
 	// mayBeQueued saves a scan of Manager.Queued: if it is false, the service is not in that list.

@@ -70,6 +70,8 @@ type state struct {
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
 	Rebalance *rebalance `json:",omitempty"`
+	// Balancer is nil while balancing by load is off.
+	Balancer *balancer `json:",omitempty" since:"13"`
 	// Rolling is the latest clusvcadm --reboot, and RollingStep the progress of its current step.
 	Rolling     *rollingReboot `json:",omitempty"`
 	RollingStep stepProgress   `json:",omitzero"`
@@ -162,6 +164,8 @@ type node struct {
 	Spared string `json:",omitempty"`
 	// Size describes the node's hardware and unmanaged VMs. It is zero until the node has reported it.
 	Size HostSize `json:",omitzero"`
+	// Load is zero while balancing by load is off.
+	Load nodeLoad `json:",omitzero" since:"13"`
 	// Clock is what is known about the node's clock. It is nil until a timestamp from the node has arrived.
 	Clock *clock.Node `json:",omitempty"`
 }

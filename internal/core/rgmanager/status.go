@@ -19,6 +19,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		Services:       make([]cluster.Service, 0, len(m.order)),
 		ConfigReadable: true,
 		Violations:     m.violations(),
+		Balance:        m.balanceStatus(),
 		KeptRecords:    m.keptRecords(),
 		Reboot:         m.rebootStatus(),
 		Manager:        cluster.Manager{Running: true, Locked: m.Locked, Maintenance: m.maintenancePhase(), Stopping: m.Stopping},

@@ -31,6 +31,8 @@ type Status struct {
 	Fencing []Fencing `json:"fencing,omitempty"`
 	// Violations lists the anti-affinity groups whose services share a node.
 	Violations []Violation `json:"anti_affinity_violations,omitempty"`
+	// Balance is nil while balancing by load is off, and without quorum.
+	Balance *Balance `json:"balance,omitempty"`
 	// Device is the quorum device; nil if there is none.
 	Device *QuorumDevice `json:"quorum_device,omitempty"`
 	// Reboot is the latest rolling reboot, even if it has ended. It is nil if there was none, and without quorum.

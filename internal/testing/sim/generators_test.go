@@ -29,6 +29,7 @@ var generators = []scheduleGenerator{
 		regexp.MustCompile(`disk move of .*: ended$`),
 		regexp.MustCompile(`busy .*: it is held by`),
 	}},
+	{name: "balance", schedule: NewBalance, share: 3, reaches: []*regexp.Regexp{regexp.MustCompile(`stay busy`)}},
 	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},
