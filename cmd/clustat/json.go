@@ -31,7 +31,8 @@ type document struct {
 	Services []jsonService `json:"services"` // null if the service states are unavailable
 	Fencing  []jsonFencing `json:"fencing"`
 
-	Violations []jsonViolation `json:"anti_affinity_violations,omitempty"`
+	Violations []jsonViolation  `json:"anti_affinity_violations,omitempty"`
+	Balance    *cluster.Balance `json:"balance,omitempty"`
 
 	Device *cluster.QuorumDevice `json:"quorum_device,omitempty"`
 	Reboot *cluster.RebootPlan   `json:"reboot,omitempty"`
@@ -184,7 +185,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 		name := st.NodeName(id, "unknown")
 		return &name
 	}
-	d := document{Schema: 1, Quorate: st.Quorate, Age: st.Age, Fencing: []jsonFencing{}, Violations: violationsJSON(st), Device: st.Device, Reboot: st.Reboot}
+	d := document{Schema: 1, Quorate: st.Quorate, Age: st.Age, Fencing: []jsonFencing{}, Violations: violationsJSON(st), Balance: st.Balance, Device: st.Device, Reboot: st.Reboot}
 	d.Cluster.Name, d.Cluster.ID = st.Cluster.Name, st.Cluster.ID
 	d.Cluster.Generation, d.Cluster.ConfigVersion = st.Cluster.Generation, st.Cluster.ConfigVersion
 	d.Manager.Running, d.Manager.Locked = st.Manager.Running, st.Manager.Locked

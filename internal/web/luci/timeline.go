@@ -65,7 +65,7 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 			continue
 		}
 		gone := e.Began
-		if strings.HasPrefix(e.Service, "vm:") && slices.Contains([]string{"migrate", "drain", "undrain", "failback"}, e.What) {
+		if strings.HasPrefix(e.Service, "vm:") && slices.Contains([]string{"migrate", "drain", "undrain", "failback", "rebalance", "balance"}, e.What) {
 			gone = e.Ended // a VM keeps running during a live migration
 		}
 		leave(e.Service, gone)

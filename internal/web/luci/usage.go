@@ -3,6 +3,7 @@ package luci
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"fangnetz/internal/model/cluster"
@@ -105,4 +106,24 @@ func (p picture) NodeUse(m cluster.Member) string {
 	}
 	node := useOf(u.Load, true, m.Capacity.Host, "CPU")
 	return "In use: " + node.CPU + ", " + node.Memory + " installed"
+}
+
+// LoadOf returns the balancer's figures for a node, or nil.
+func (p picture) LoadOf(node string) *cluster.NodeLoad {
+	if b := p.Status.Balance; b != nil {
+		if i := slices.IndexFunc(b.Nodes, func(n cluster.NodeLoad) bool { return n.Node == node }); i >= 0 {
+			return &b.Nodes[i]
+		}
+	}
+	return nil
+}
+
+// CPUsOf returns the balancer's figure for a VM, or "".
+func (p picture) CPUsOf(service string) string {
+	if b := p.Status.Balance; b != nil {
+		if cpus, measured := b.VMs[service]; measured {
+			return fmt.Sprintf("%.2f", cpus)
+		}
+	}
+	return ""
 }

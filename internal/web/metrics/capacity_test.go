@@ -35,3 +35,17 @@ func TestCapacityMetrics(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadMetrics(t *testing.T) {
+	text := fullScrape(t)
+	for _, line := range []string{
+		`fangnetz_node_cpu_usage_ratio{node="a"} 0.97`,
+		`fangnetz_node_busy{node="a"} 1`,
+		`fangnetz_vm_cpu_usage_cores{service="vm:web"} 1.5`,
+		`fangnetz_balance_advice{from="a",service="vm:web",to="b"} 1`,
+	} {
+		if !strings.Contains(text, "\n"+line+"\n") {
+			t.Errorf("missing: %s", line)
+		}
+	}
+}

@@ -94,6 +94,8 @@ func fullScrape(t *testing.T) string {
 	l.mu.Lock()
 	l.status.Members[0].ClockOffset = &ahead
 	l.status.Services[0].Restarts = 2
+	l.status.Balance = &cluster.Balance{Mode: "advise", Threshold: 85, Nodes: []cluster.NodeLoad{{Node: "a", Percent: 97, Busy: true}},
+		VMs: map[string]float64{"vm:web": 1.5}, Advice: &cluster.AdvisedMove{Service: "vm:web", From: "a", To: "b"}}
 	l.mu.Unlock()
 	return scrape(t, l.client)
 }

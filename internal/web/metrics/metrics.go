@@ -223,6 +223,7 @@ func (e *exporter) services(ctx context.Context, emit emitFunc) error {
 	}
 	emit(stonith, 1)
 	capacity(p.Status, emit)
+	load(p.Status.Balance, emit)
 	quorumDevice(p.Status, emit)
 	rollingReboot(p.Status.Reboot, emit)
 	emit(maintenance, truth(p.Status.Manager.Locked || p.Status.Manager.Maintenance != ""))
