@@ -109,7 +109,7 @@ func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.Recor
 	missed := theirs.Compare(r.Branch.Base) > 0 && theirs.Term < r.Branch.Term
 	switch {
 	case later && m.inUse(name):
-		m.renumber(name, theirs.Term+1, ours.Holder)
+		m.renumber(name, theirs.Term+1, ours.Holder, true)
 		m.warnDiverged(name, m.nodeName(id), theirs, ours)
 		return
 	case later && theirs.Generation <= ours.Generation:
@@ -134,6 +134,9 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 // holder that lacks this generation has been rolled back to older state. The holder's libvirt definition then
 // stops being authoritative. An owner may only have restarted before it stored the generation, unless `had` says
 // that it has stored it before.
+//
+// If no node has the generation, the holder's libvirt is the best source. That does not hold if the holder has
+// gone back to an older generation. The VM then waits until an administrator chooses a copy.
 func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
@@ -145,18 +148,21 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		lacksIt := m.node(holder).isMember() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
 		lostIt := holder == ev.Node && had[s.name] && m.protocol >= featureRestoredOwner
 		rolledBack := lacksIt && (s.Owner != holder || lostIt)
-		if isNews && rolledBack && len(r.Stored) > 0 && r.Problem == "" {
-			m.renumber(s.name, r.Version.Term, 0)
+		wentBack := lostIt && !ev.Stored[s.name].IsZero()
+		supersedes := len(r.Stored) > 0 || wentBack
+		if isNews && rolledBack && supersedes && r.Problem == "" {
+			m.renumber(s.name, r.Version.Term, 0, len(r.Stored) > 0)
 			s.DefinedOn = 0
 		}
 	}
 }
 
 // renumber gives a VM record a new version without changing its content. Each node that has the content
-// stores it under the new version, and the first of them sends it to the others.
-func (m *Manager) renumber(name string, term uint64, holder cluster.NodeID) {
+// stores it under the new version, and the first of them sends it to the others. `obtainable` is false if the
+// content may be lost, so that no node waits for it.
+func (m *Manager) renumber(name string, term uint64, holder cluster.NodeID, obtainable bool) {
 	r := m.VMRecords[name]
-	r.Version.Term, r.Version.Holder, r.Stored, r.Renumbered = term, holder, nil, true
+	r.Version.Term, r.Version.Holder, r.Stored, r.Renumbered = term, holder, nil, obtainable
 	r.Version.Generation++
 	m.VMRecords[name] = r
 	m.do(StoreRecords{Records: []RecordData{{Service: name, Version: r.Version}}})

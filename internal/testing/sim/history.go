@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 
 	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // backup is an image of a host's system disk.
@@ -28,6 +30,11 @@ func (h *host) backUp() { h.backup = new(backup{h.disk, h.Defined, h.TPM}.clone(
 // restore puts the backup on a host that is off.
 func (h *host) restore() {
 	if h.backup != nil && !h.powered {
+		for name := range h.disk.vmRecords {
+			if c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current); err == nil {
+				h.s.overwritten[c.Version.Hash] = true
+			}
+		}
 		b := h.backup.clone()
 		h.disk, h.Defined, h.TPM = b.disk, b.defined, b.tpm
 		for name, tpm := range h.s.acknowledgedTPM {

@@ -110,7 +110,13 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 	r := m.VMRecords[name]
 	tookItAlong := func(h *host) bool { return h.gone && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version)) }
-	return s.recordAway(m, name) && !s.wasAbandoned(m, name) && (slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name))
+	lost := slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name) || s.destroyedByRestore(name, r.Version)
+	return lost && s.recordAway(m, name) && !s.wasAbandoned(m, name)
+}
+
+// destroyedByRestore reports whether a restored backup has overwritten the last copy of a record.
+func (s *Sim) destroyedByRestore(name string, v cluster.RecordVersion) bool {
+	return s.overwritten[v.Hash] && !slices.ContainsFunc(s.hosts, func(h *host) bool { return s.storedOn(h, name, v) })
 }
 
 func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
@@ -123,7 +129,8 @@ func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
 	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
 	contentKept := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc == nil && s.storedOn(h, name, newest) })
-	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || s.lostState(name))
+	erased := s.lostState(name) || s.destroyedByRestore(name, newest)
+	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || erased)
 	return (s.host(newest.Holder) != nil || holderless) && !available
 }
 
