@@ -14,6 +14,7 @@ const (
 	featureIdleGuests    = 13 // fault_fencing spares an idle guest on other storage, and records each guest that it ends
 	featureAskLateNode   = 13 // the restarted target of a failed migration is asked again at once
 	featureRestoredOwner = 13 // an owner that was restored from a backup before its fencing is no longer the holder
+	featureOldBackup     = 13 // the quorum disk rejects a backup from before the latest return of a node
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
