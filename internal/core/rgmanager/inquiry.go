@@ -2,10 +2,12 @@ package rgmanager
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // A forming quorum has not seen an absent node fail, and may itself be the side that is cut off. Before each
@@ -78,8 +80,17 @@ func (e Inquired) String() string { return fmt.Sprintf("inquired about %d: %q", 
 func (m *Manager) fenceAtStartup(id cluster.NodeID) {
 	v := victim{Why: reason.New(whyNeverJoined), AtStartup: true}
 	// Only with two_node can an absent node have a quorum of its own without an administrator's help.
-	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.anyLastKnown(func(r LastKnown) bool { return r.leftRunning(id) })
+	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.mayRunAlone(id)
 	m.makeVictim(id, v, m.joinDelay(id))
+}
+
+// mayRunAlone reports whether the absent node of a two_node pair may be running the cluster. Even a peer that was
+// down may have started while the member was away, found the member off, and taken over. Only a power device can
+// report either node off, so a pair without one is not made to wait for that.
+func (m *Manager) mayRunAlone(id cluster.NodeID) bool {
+	switchesPower := func(method conf.FenceMethod) bool { return !m.fabric(method) && !m.selfFencing(method) }
+	mayTakeOver := m.protocol >= featureLateTakeover && m.formsUnproven() && slices.ContainsFunc(m.methods(id), switchesPower)
+	return m.anyLastKnown(func(r LastKnown) bool { return r.leftRunning(id) || mayTakeOver && r.wasAway() })
 }
 
 // inquire asks about a victim, and repeats that until Manager.inquired begins the fencing.

@@ -51,6 +51,9 @@ func (r LastKnown) describes(ring cluster.RingID) bool {
 	return !r.Rebooted && r.NodeStates.Ring == ring
 }
 
+// wasAway reports whether more than the node's cmand has restarted.
+func (r LastKnown) wasAway() bool { return r.Crashed || r.Left || r.Rebooted }
+
 // leftRunning reports whether a peer may have continued the cluster without the node that recalls. That is
 // not the case if the node ran last and left in order, or if only its cmand has restarted. A node that recalls
 // nothing may have been reinstalled.
@@ -59,7 +62,7 @@ func (r LastKnown) leftRunning(peer cluster.NodeID) bool {
 	case PresenceAwaited, "":
 		return true
 	case PresenceMember, PresenceRestarting, PresenceUnfenced:
-		return r.Crashed || r.Left || r.Rebooted
+		return r.wasAway()
 	}
 	return r.Crashed // the peer may have started and fenced the node
 }

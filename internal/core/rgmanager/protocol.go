@@ -15,6 +15,7 @@ const (
 	featureAskLateNode   = 13 // the restarted target of a failed migration is asked again at once
 	featureRestoredOwner = 13 // an owner that was restored from a backup before its fencing is no longer the holder
 	featureOldBackup     = 13 // the quorum disk rejects a backup from before the latest return of a node
+	featureLateTakeover  = 13 // the node of a two_node pair that left last spares a silent peer too
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
