@@ -271,11 +271,23 @@ func (m *Manager) form(superseded bool) {
 	}
 }
 
+var whyOutcomeUnknown = reason.Define("outcome-unknown", "this node lost quorum, so the result is unknown; check clustat on a node that has quorum")
+
+// interruptedResult returns the result of the work that a loss of quorum interrupts. It is no refusal, because the
+// other nodes have accepted the same requests and may complete them.
+func (m *Manager) interruptedResult() (cluster.Result, reason.Reason) {
+	if m.protocol < featureUnknownResult {
+		return cluster.NoQuorum, reason.Reason{}
+	}
+	return cluster.TryAgain, reason.New(whyOutcomeUnknown)
+}
+
 // forgetQuorum aborts all work after quorum is lost. If `stop` is set, every member immediately stops the
 // services that it may be running. The flag is not set in maintenance mode, or if a new quorum already
 // exists. A stop in progress on a leaving node may finish normally, because that node waits for nothing
 // else.
 func (m *Manager) forgetQuorum(stop bool) {
+	result, why := m.interruptedResult()
 	if u := m.Update; u != nil && u.Active { // the update is already active on some nodes
 		for _, id := range u.Waiting {
 			u.Errors[id] = reason.New(whyUpdateUnconfirmed)
@@ -283,7 +295,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 		m.do(Reply{On: u.From, ID: u.ID, Result: cluster.Warning, From: u.Old, To: u.Version, Errors: mapValues(u.Errors, reason.Reason.String)})
 		m.Update = nil
 	} else if u != nil {
-		m.do(Reply{On: u.From, ID: u.ID, Result: cluster.NoQuorum})
+		m.do(Reply{On: u.From, ID: u.ID, Result: result, Problem: why.String()})
 		m.unstage()
 		m.Update = nil
 	}
@@ -293,7 +305,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 	m.RollingStep.QuorumLost = stop && m.Rolling.active() != nil
 	for _, id := range m.nodeIDs() {
 		for _, r := range m.node(id).Drain.requests() {
-			m.do(Reply{On: r.From, ID: r.ID, Result: cluster.NoQuorum})
+			m.do(Reply{On: r.From, ID: r.ID, Result: result, Problem: why.String()})
 		}
 		m.node(id).Drain = nil
 		m.stopTimer(drainTimer, id)
@@ -305,7 +317,10 @@ func (m *Manager) forgetQuorum(stop bool) {
 		if j := s.Job; j != nil && j.Phase == stopping && m.node(j.Node).leaves() {
 			ending = j.Node
 		}
-		m.abandon(s, cluster.NoQuorum)
+		if s.Job != nil && !why.IsZero() {
+			s.Job.addReason(why)
+		}
+		m.abandon(s, result)
 		for _, id := range s.MayRun {
 			if stop && id != ending && m.node(id).isMember() {
 				m.reportDestroyed(s, id)

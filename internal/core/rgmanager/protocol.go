@@ -16,6 +16,7 @@ const (
 	featureRestoredOwner = 13 // an owner that was restored from a backup before its fencing is no longer the holder
 	featureOldBackup     = 13 // the quorum disk rejects a backup from before the latest return of a node
 	featureLateTakeover  = 13 // the node of a two_node pair that left last spares a silent peer too
+	featureUnknownResult = 13 // a loss of quorum does not refuse the requests that were accepted
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
