@@ -148,7 +148,9 @@ func (m *Manager) afterStop(s *service) {
 			m.finish(s, cluster.TryAgain)
 			return
 		case conf.ShutdownMigrate:
-			m.setHome(s, j.Node)
+			if s.migratory() || m.protocol < featureLiveReturn {
+				m.setHome(s, j.Node)
+			}
 		}
 	}
 	requestedStop := j.Kind == stop && j.Request != nil

@@ -17,6 +17,7 @@ const (
 	featureOldBackup     = 13 // the quorum disk rejects a backup from before the latest return of a node
 	featureLateTakeover  = 13 // the node of a two_node pair that left last spares a silent peer too
 	featureUnknownResult = 13 // a loss of quorum does not refuse the requests that were accepted
+	featureLiveReturn    = 13 // only a VM that can migrate returns after a shutdown that met its restart
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
