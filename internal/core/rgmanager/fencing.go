@@ -98,6 +98,9 @@ func (m *Manager) abandonNode(id cluster.NodeID) {
 			if k == disable || k == remove { // the service must not be recovered elsewhere
 				m.disown(s, cmp.Or(s.Owner, s.LastOwner), cluster.Disabled)
 			}
+			if k == disable && s.MayRun.Has(id) && m.protocol >= featureStopOwed {
+				m.setWant(s, wantStopped)
+			}
 			if k == remove { // a configuration update may add the service again
 				m.reinitialize(s)
 			}

@@ -34,6 +34,7 @@ type serviceIntent struct {
 	Frozen      bool           `json:",omitempty"`
 	UnmanagedOn cluster.NodeID `json:",omitempty"`
 	Emigration  emigration     `json:",omitempty" since:"13"`
+	StopOwed    bool           `json:",omitempty" since:"13"` // Want stands for wantStopped
 }
 
 // want specifies whether a service should run.
@@ -46,7 +47,12 @@ const (
 	// wantAsFound is the result of recovery="disable" while it is unknown whether the service has really
 	// ended. The service is adopted if it runs, and disabled if not. It is stored as wantDisabled.
 	wantAsFound want = "as found"
+	// wantStopped is the result of a disable whose node was lost during the stop. A copy that is found running
+	// was not started manually, and is stopped. It becomes wantDisabled when the service runs nowhere.
+	wantStopped want = "stopped"
 )
+
+func (w want) disabled() bool { return w == wantDisabled || w == wantStopped }
 
 // Revision is the version of an Intent.
 type Revision struct {
@@ -91,8 +97,8 @@ func (s *service) intent() serviceIntent {
 	if i.Want == wantEnabled && s.conf.Autostart {
 		i.Want = wantDefault // store the default instead, so that automatic starts cause no disk writes
 	}
-	if i.Want == wantAsFound {
-		i.Want = wantDisabled
+	if i.Want == wantAsFound || i.Want == wantStopped {
+		i.Want, i.StopOwed = wantDisabled, i.Want == wantStopped
 	}
 	return i
 }
@@ -124,6 +130,9 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 		s.wanted = wanted{Want: of.Want, Frozen: of.Frozen, UnmanagedOn: of.UnmanagedOn}
 		if m.KnowsOtherTools() {
 			s.Emigration = of.Emigration
+		}
+		if of.StopOwed && m.protocol >= featureStopOwed {
+			s.Want = wantStopped
 		}
 	}
 }
@@ -164,7 +173,7 @@ func (m *Manager) inferWant(s *service) {
 // unwanted reports whether a service is meant to stay off: it was disabled, or it has no autostart and was
 // never enabled. While it runs nowhere, its state is disabled rather than stopped.
 func (m *Manager) unwanted(s *service) bool {
-	return s.Want == wantDisabled || s.Want == wantAsFound || s.offByDefault()
+	return s.Want.disabled() || s.Want == wantAsFound || s.offByDefault()
 }
 
 func (s *service) offByDefault() bool { return s.Want == wantDefault && !s.conf.Autostart }

@@ -40,6 +40,9 @@ func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
 		s.MayRun = s.MayRun.Without(id)
 		m.abandonDiskMove(s, id)
 	}
+	if s.Want == wantStopped && len(s.MayRun) == 0 {
+		m.setWant(s, wantDisabled)
+	}
 }
 
 // checkEvidence records an invariant violation if a node is ruled out without valid evidence. The node must

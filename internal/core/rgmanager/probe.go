@@ -129,7 +129,7 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 		m.reportManualStart(s, id)
 	case runs:
 		s.suspect(id)
-		adoptable := s.Job == nil && s.State != cluster.Failed && s.Want != wantDisabled
+		adoptable := s.Job == nil && s.State != cluster.Failed && !s.Want.disabled()
 		if adoptable && s.Owner != id && len(s.MayRun) == 1 {
 			m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
 			m.addHistory(cluster.Entry{Service: s.name, What: "adopt", From: s.Owner, To: id, Reason: "the service was already running"})

@@ -18,6 +18,7 @@ const (
 	featureLateTakeover  = 13 // the node of a two_node pair that left last spares a silent peer too
 	featureUnknownResult = 13 // a loss of quorum does not refuse the requests that were accepted
 	featureLiveReturn    = 13 // only a VM that can migrate returns after a shutdown that met its restart
+	featureStopOwed      = 13 // a new quorum completes a disable whose node was lost
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
@@ -40,6 +41,11 @@ func (m *Manager) speak(protocol int) {
 		m.forgetOtherTools()
 	}
 	m.downgradeAudits()
+	for _, s := range m.order {
+		if s.Want == wantStopped && m.protocol < featureStopOwed {
+			s.Want = wantDisabled
+		}
+	}
 	if !m.KnowsGuests() {
 		m.forgetGuests()
 	}

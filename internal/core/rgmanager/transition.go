@@ -39,7 +39,7 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	case cluster.Starting, cluster.Started, cluster.Recovering:
 		m.setWant(s, wantEnabled)
 	case cluster.Disabled:
-		if byAutostart := s.Job == nil && s.offByDefault(); !byAutostart && !s.removed {
+		if byAutostart := s.Job == nil && s.offByDefault(); !byAutostart && !s.removed && !s.Want.disabled() {
 			m.setWant(s, wantDisabled)
 		}
 	}

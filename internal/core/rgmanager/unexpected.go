@@ -83,6 +83,11 @@ func (m *Manager) finishLocateOnly(s *service) {
 	case len(j.RunningOn) == 0 || len(s.MayRun.Without(j.RunningOn[0])) > 0 || s.Owner == j.RunningOn[0]:
 	case s.State == cluster.Disabled || s.State == cluster.Failed:
 		m.reportManualStart(s, j.RunningOn[0])
+	case s.Want == wantStopped:
+		m.transition(s, cluster.Disabled)
+		m.finish(s, cluster.Success)
+		m.applyProbe(s, j.RunningOn[0], true)
+		return
 	case s.Want == wantDisabled:
 		m.transition(s, cluster.Disabled)
 		m.reportManualStart(s, j.RunningOn[0])
