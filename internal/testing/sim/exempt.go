@@ -37,6 +37,7 @@ const (
 	i10Idle             check = "I10: a sample of a stopped service that could run"
 	i11Lifted           check = "I11: an acknowledged unfreeze or unlock"
 	i11NewQuorum        check = "I11: a freeze or disable when a quorum forms"
+	i11Restore          check = "I11: a freeze or disable when a backup is restored"
 	i11Kept             check = "I11: a freeze or disable when its service is whole again"
 	i11Operation        check = "I11: a start, graceful stop or migration"
 	i12Limits           check = "I12: a start, graceful stop or migration"

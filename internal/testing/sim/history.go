@@ -3,6 +3,7 @@ package sim
 import (
 	"maps"
 	"math/rand/v2"
+	"slices"
 
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
@@ -37,12 +38,24 @@ func (h *host) restore() {
 		}
 		b := h.backup.clone()
 		h.disk, h.Defined, h.TPM = b.disk, b.defined, b.tpm
+		h.s.forgetSettings(i11Restore, subject{})
 		for name, tpm := range h.s.acknowledgedTPM {
 			if h.s.exempt(i13Restore, subject{service: name, tpm: tpm}) {
 				h.s.acknowledgedTPM[name] = h.s.newestStoredTPM(name)
 			}
 		}
 	}
+}
+
+// settingsStored reports whether a remaining host has the acknowledged freeze and disable of a service on its disk.
+func (s *Sim) settingsStored(name string) bool {
+	_, frozen := s.frozen[name]
+	_, disabled := s.disabled[name]
+	return slices.ContainsFunc(s.hosts, func(h *host) bool {
+		stored := h.disk.intent.Services[name]
+		lacksOne := frozen && !stored.Frozen || disabled && stored.Want != "disabled"
+		return !h.gone && !lacksOne
+	})
 }
 
 // newestStoredTPM returns the newest TPM state of a VM that a remaining host has in its records.

@@ -109,7 +109,10 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 // recordLost reports whether the newest record of a VM exists only on nodes that will not return, or was wiped.
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 	r := m.VMRecords[name]
-	tookItAlong := func(h *host) bool { return h.gone && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version)) }
+	tookItAlong := func(h *host) bool {
+		staysAway := h.gone || m.Conf().NodeByID(h.ID) == nil
+		return staysAway && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version))
+	}
 	lost := slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name) || s.destroyedByRestore(name, r.Version)
 	return lost && s.recordAway(m, name) && !s.wasAbandoned(m, name)
 }
@@ -124,11 +127,12 @@ func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
 	return err == nil && c.Version.Hash == v.Hash
 }
 
-// recordAway reports whether only nodes without a running cmand have the newest record of a VM.
+// recordAway reports whether only unlisted nodes and those without a running cmand have the newest record of a VM.
 func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
-	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
-	contentKept := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc == nil && s.storedOn(h, name, newest) })
+	canJoin := func(h *host) bool { return h.proc != nil && m.Conf().NodeByID(h.ID) != nil }
+	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return canJoin(h) && h.proc.records.Has(name, newest) })
+	contentKept := slices.ContainsFunc(s.hosts, func(h *host) bool { return !canJoin(h) && s.storedOn(h, name, newest) })
 	erased := s.lostState(name) || s.destroyedByRestore(name, newest)
 	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || erased)
 	return (s.host(newest.Holder) != nil || holderless) && !available
