@@ -72,11 +72,13 @@ func (s *Sim) couldRun(m *rgmanager.Manager, st cluster.Status, c *conf.Service,
 	})
 }
 
-// unsettled reports whether an operation, a retry or a fencing is still to come.
+// unsettled reports whether an operation, the end of a disk move, a retry or a fencing is still to come.
 func (s *Sim) unsettled() bool {
 	p := s.inStep()
 	return s.fencing() || p != nil && slices.ContainsFunc(p.core.Manager().Status(p.h.ID).Services, func(svc cluster.Service) bool {
-		return svc.Retrying || s.isPaused(svc) || p.core.Manager().Activity(svc.Name) != ""
+		m := p.core.Manager()
+		inProgress := m.Activity(svc.Name) != "" || m.DiskMove(svc.Name).Active()
+		return svc.Retrying || s.isPaused(svc) || inProgress
 	})
 }
 
