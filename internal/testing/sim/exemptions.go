@@ -391,6 +391,14 @@ var exemptions = []exemption{
 			return last != nil && last.ID != c.holder && last.TPM[c.service] < c.tpm
 		},
 	}, {
+		name: "untraceable-restore", from: []check{i13Start},
+		reason: "The witness took no write between the record and the restore of a node. Only the absent peer knows of that record.",
+		ends:   "when the peer joins, or the next record is acknowledged",
+		applies: func(s *Sim, c subject) bool {
+			untraceable := s.set.hasWitness() && s.untraceable[c.service] == s.acknowledgedTPM[c.service]
+			return untraceable && !s.quorumHasAcknowledged(c.host, c.service)
+		},
+	}, {
 		name: "destroyed-by-restore", from: []check{i13Restore},
 		reason:  "A restored backup overwrote the last copy of the record.",
 		ends:    "when the next record is acknowledged",

@@ -38,6 +38,7 @@ func (h *host) restore() {
 		}
 		b := h.backup.clone()
 		h.disk, h.Defined, h.TPM = b.disk, b.defined, b.tpm
+		h.s.untraceable = maps.Clone(h.s.unwitnessed)
 		h.s.forgetSettings(i11Restore, subject{})
 		for name, tpm := range h.s.acknowledgedTPM {
 			if h.s.exempt(i13Restore, subject{service: name, tpm: tpm}) {

@@ -101,7 +101,9 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 		}
 		tpm := simhost.RecordedTPM(c.Record)
 		if !s.exempt(i13Acknowledged, subject{host: p.h, manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
-			s.acknowledgedTPM[name] = max(s.acknowledgedTPM[name], tpm)
+			if tpm > s.acknowledgedTPM[name] {
+				s.acknowledgedTPM[name], s.unwitnessed[name] = tpm, tpm
+			}
 		}
 	}
 }
