@@ -33,14 +33,17 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 		x.Hypervisor.EndJobs(ctx, svc.Name)
 	}
 	began := time.Now()
-	var told time.Time
-	var last cluster.Progress
+	var sentAt time.Time
+	var sent, last cluster.Progress
 	here, err := x.Hypervisor.Migrate(ctx, *svc, to.Name, func(p cluster.Progress) {
 		last = p
-		if p.Remaining > 0 && time.Since(told) < progressTime {
+		// Every message keeps corosync busy for 30 token rotations, so concurrent migrations report together.
+		period := time.Now().Truncate(progressTime)
+		unchanged, early := p == sent && !sentAt.IsZero(), p.Remaining > 0 && period.Equal(sentAt)
+		if unchanged || early {
 			return
 		}
-		told = time.Now()
+		sent, sentAt = p, period
 		x.Progress(cluster.Migration{Service: a.Service, From: a.On, To: a.To, Progress: p})
 	})
 	if took := time.Since(began); err == nil {

@@ -22,6 +22,8 @@ type job struct {
 	policy   *convergence
 	applied  time.Duration // the downtime limit last set in QEMU
 	claimed  atomic.Bool   // set by whichever comes first: starting the migration or canceling it
+
+	tunnelled bool // the memory goes through the tunnel, not over a direct path
 }
 
 // run starts the migration in libvirt and waits for it to end. It aborts the migration if ctx ends, progress
@@ -86,7 +88,10 @@ func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMi
 // poll sends the job's statistics to readings until ctx ends. It waits for each reply without a timeout,
 // because abandoned calls would occupy all workers of a slow libvirtd.
 func (j *job) poll(ctx context.Context, readings chan<- cluster.Progress) {
-	for wait.Sleep(ctx, j.limits.job) == nil {
+	for wait.Sleep(ctx, wait.Aligned(j.limits.job)) == nil {
+		if preparing := j.tunnelled && j.sent.Load() == 0; preparing {
+			continue
+		}
 		if info, err := j.stats(ctx, j.conn, 0, 0); err == nil && info.Type != libvirt.DOMAIN_JOB_NONE {
 			select {
 			case readings <- reading(info):

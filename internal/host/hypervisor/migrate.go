@@ -34,8 +34,8 @@ const (
 // cluster.ErrMigrationAborted, Migrate waits for a switchover in progress. If the VM's location is still
 // unknown after that, the outcome is Uncertain, and libvirt loses its connection to the target.
 //
-// `progress`, if not nil, is called at the start, four times a second, and at the end with the guest's
-// downtime.
+// `progress`, if not nil, is called at the start, four times a second during the transfer, and at the end with the
+// guest's downtime.
 func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) error {
 	if svc.VM == nil {
 		return &MigrateError{svc.Name, node, NoVM, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
@@ -128,6 +128,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	}
 	t.guard.Store(g)
 	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit())}
+	j.tunnelled = !svc.VM.Memory.Direct
 	t.reapTarget(there, m.Name)
 	h.limitSilence(t, here, m.Name)
 	watched, stop := g.watch(transfer)
