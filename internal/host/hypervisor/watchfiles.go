@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -111,7 +112,7 @@ func (f *stateFiles) watch(ctx context.Context, emit func(cluster.VMEvent)) erro
 	f.mu.Lock()
 	f.watcher = watcher
 	f.mu.Unlock()
-	changed := map[string]bool{}
+	changes := fileChanges{statusDir: statusDir, due: map[string]bool{}, migration: map[string]string{}}
 	var due <-chan time.Time
 	for {
 		select {
@@ -121,15 +122,14 @@ func (f *stateFiles) watch(ctx context.Context, emit func(cluster.VMEvent)) erro
 			emit(cluster.VMEvent{Refresh: true})
 		case ev := <-watcher.Events:
 			if name := f.ownerOf(ev.Name); name != "" {
-				if changed[name] = true; due == nil {
+				if changes.add(name, ev.Name); due == nil {
 					due = time.After(notifyDelay)
 				}
 			}
 		case <-due:
-			for _, name := range slices.Sorted(maps.Keys(changed)) {
+			for _, name := range changes.take() {
 				emit(cluster.VMEvent{VM: cluster.VM{Name: name}, FilesOnly: true})
 			}
-			clear(changed)
 			due = nil
 		}
 	}
@@ -142,4 +142,36 @@ func (f *stateFiles) ownerOf(path string) string {
 		return name
 	}
 	return f.owner[filepath.Dir(path)]
+}
+
+// migrationJob matches the job in the status file of a domain that is migrating.
+var migrationJob = regexp.MustCompile(`<job [^>]*async='migration (in|out)'`)
+
+// fileChanges collects the VMs whose files have changed.
+type fileChanges struct {
+	statusDir string
+	due       map[string]bool   // by VM name; false if only the status file has changed
+	migration map[string]string // by VM name: the direction of its migration at the last notification
+}
+
+func (c *fileChanges) add(name, path string) {
+	c.due[name] = c.due[name] || filepath.Dir(path) != c.statusDir
+}
+
+// take returns the VMs to report. libvirt rewrites the status file in every phase of a migration, while it allows no
+// change to the domain. Only the first rewrite, which may include an earlier change, and the end are reported.
+func (c *fileChanges) take() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.due)) {
+		before := c.migration[name]
+		delete(c.migration, name)
+		status, _ := os.ReadFile(filepath.Join(c.statusDir, name+".xml")) // a stopped domain has none
+		if job := migrationJob.FindSubmatch(status); job != nil {
+			c.migration[name] = string(job[1])
+		}
+		if continues := before != "" && before == c.migration[name]; c.due[name] || !continues {
+			names = append(names, name)
+		}
+	}
+	clear(c.due)
+	return names
 }
