@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -47,10 +48,14 @@ func ServeRelay(socket string, in io.Reader, out io.Writer) error {
 	return Copy(out, c)
 }
 
+var copyBuffers = sync.Pool{New: func() any { return new([batchSize]byte) }}
+
 // Copy is like io.Copy, with a buffer of batchSize bytes.
 func Copy(dst io.Writer, src io.Reader) error {
+	buffer := copyBuffers.Get().(*[batchSize]byte)
+	defer copyBuffers.Put(buffer)
 	// The wrappers hide ReadFrom and WriteTo, which use smaller buffers.
-	_, err := io.CopyBuffer(struct{ io.Writer }{dst}, struct{ io.Reader }{src}, make([]byte, batchSize))
+	_, err := io.CopyBuffer(struct{ io.Writer }{dst}, struct{ io.Reader }{src}, buffer[:])
 	return err
 }
 
