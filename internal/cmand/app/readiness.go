@@ -37,11 +37,7 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 		},
 		Libvirt: h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {
-			err := hypervisor.CheckPeer(ctx, &ssh.Dialer{}, &conf.Config{Services: []conf.Service{svc}}, node)
-			if err != nil || !svc.VM.Memory.Direct {
-				return err
-			}
-			return hypervisor.CheckDirectPath(ctx, &ssh.Dialer{}, svc.VM, node)
+			return hypervisor.CheckMigrationPath(ctx, &ssh.Dialer{}, svc.VM, node)
 		},
 	}
 }

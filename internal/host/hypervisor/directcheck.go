@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,15 @@ func CheckDirectPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node 
 
 // CheckRoute tests the SSH login of a VM's migration to a node, and then its direct path if it has one.
 func CheckRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) (login, direct error) {
+	return tryRoute(ctx, dialer, vm, node, false)
+}
+
+// CheckMigrationPath is like CheckRoute, and also connects to the node's libvirtd.
+func CheckMigrationPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) error {
+	return cmp.Or(tryRoute(ctx, dialer, vm, node, true))
+}
+
+func tryRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string, withLibvirtd bool) (login, direct error) {
 	to, err := target(vm, node)
 	if err != nil {
 		return err, nil
@@ -53,7 +63,10 @@ func CheckRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node strin
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := checkTargetHost(ctx, conn, node); err != nil || !vm.Memory.Direct {
+	if err = checkTargetHost(ctx, conn, node); err == nil && withLibvirtd {
+		_, err = findLibvirtd(ctx, conn)
+	}
+	if err != nil || !vm.Memory.Direct {
 		return err, nil
 	}
 	return nil, checkDirect(ctx, conn, vm.Memory, to.Host)
