@@ -9,12 +9,13 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // DropBrokenCheckpoints deletes the checkpoints of a running VM whose bitmaps are lost, as after a crash. libvirt can
 // neither use nor delete them, which fails even a full backup. The result describes them, or is empty.
 func (h *Host) DropBrokenCheckpoints(ctx context.Context, name string) string {
-	dropped, err := onState(ctx, h.at(name)[0], name, withDomain(name, func(d *libvirt.Domain) (dropped []string, err error) {
+	dropped, err := onState(ctx, h.at(name)[0], name, withDomain(name, func(d *libvirt.Domain) (dropped []vmrecord.Snapshot, err error) {
 		present, err := readMetadata(d)
 		for _, c := range slices.Backward(present.Checkpoints) {
 			// The validation lists QEMU's block nodes, which crashes QEMU 7.2 while a backup opens its scratch file.
@@ -25,8 +26,11 @@ func (h *Host) DropBrokenCheckpoints(ctx context.Context, name string) string {
 			if verdict == nil {
 				valid.Free()
 			} else if hasCode(verdict, libvirt.ERR_CHECKPOINT_INCONSISTENT) {
-				dropped, err = slices.Insert(dropped, 0, c.Name), errors.Join(err, dropCheckpoint(d, c.XML))
+				dropped, err = slices.Insert(dropped, 0, c), errors.Join(err, dropCheckpoint(d, c.XML))
 			}
+		}
+		if len(dropped) > 0 {
+			h.broken.Store(name, dropped) // here, because CompleteArrival may be waiting for this call
 		}
 		return dropped, err
 	}))
@@ -36,9 +40,27 @@ func (h *Host) DropBrokenCheckpoints(ctx context.Context, name string) string {
 	if len(dropped) == 0 {
 		return ""
 	}
-	text := "the next backup must be a full one, because these checkpoints have lost their bitmaps: " + strings.Join(dropped, ", ")
+	var names []string
+	for _, c := range dropped {
+		names = append(names, c.Name)
+	}
+	text := "the next backup must be a full one, because these checkpoints have lost their bitmaps: " + strings.Join(names, ", ")
 	h.note(name, text)
 	return text
+}
+
+// withoutBroken omits the checkpoints that this node has just dropped, and that the VM's record may still have. Backup
+// tools reuse names, so the creation times must match too.
+func (h *Host) withoutBroken(name string, checkpoints []vmrecord.Snapshot) []vmrecord.Snapshot {
+	stored, _ := h.broken.Load(name)
+	broken, _ := stored.([]vmrecord.Snapshot)
+	return slices.DeleteFunc(slices.Clone(checkpoints), func(c vmrecord.Snapshot) bool {
+		created, _ := domxml.SnapshotOf(c.XML)
+		return slices.ContainsFunc(broken, func(b vmrecord.Snapshot) bool {
+			at, _ := domxml.SnapshotOf(b.XML)
+			return b.Name == c.Name && at == created
+		})
+	})
 }
 
 // dropCheckpoint deletes a checkpoint one disk at a time. libvirt deletes no bitmap if one is missing, and a bitmap

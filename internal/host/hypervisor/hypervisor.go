@@ -65,6 +65,7 @@ type Host struct {
 	disks      diskWatch
 	shutdowns  shutdowns
 	refused    sync.Map // by VM name: the time at which disabling autostart last failed
+	broken     sync.Map // by VM name: the []vmrecord.Snapshot that DropBrokenCheckpoints last dropped
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil
 	poweredOff    func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil

@@ -165,6 +165,7 @@ func (h *Host) completeMetadata(d *libvirt.Domain, m cluster.VM) (vmrecord.Metad
 		return pending, err
 	}
 	if _, migrating := h.migrating.Load(m.Name); !migrating && !pending.Empty() {
+		pending.Checkpoints = h.withoutBroken(m.Name, pending.Checkpoints)
 		if pending, err = defineMetadata(d, pending); err != nil {
 			h.note(m.Name, fmt.Sprintf("cannot define %v; the metadata is kept in %s", err, h.pendingFile(m.Name)))
 		}

@@ -194,6 +194,7 @@ func (h *Host) DefinitionFile(ctx context.Context, svc conf.Service) (vmrecord.X
 // InstallState implements vmrecord.Host.
 func (h *Host) InstallState(ctx context.Context, svc conf.Service, r vmrecord.Record) error {
 	return h.changeState(ctx, svc, func(ctx context.Context, l *link) error {
+		h.broken.Delete(svc.Name) // the images may have been restored with their bitmaps
 		present, err := withDomain(svc.Name, readMetadata)(ctx, l)
 		if err = ignore(err, libvirt.ERR_NO_DOMAIN); err != nil {
 			return err
@@ -230,7 +231,7 @@ func (h *Host) CompleteArrival(ctx context.Context, svc conf.Service, r vmrecord
 		}
 		return h.writePending(svc.Name, r.UUID, r.Metadata)
 	})
-	if err == nil && booted.Load() && len(r.Checkpoints) > 0 { // r still has those that the start has dropped
+	if err == nil && booted.Load() && len(r.Checkpoints) > 0 { // a manual start has not checked them
 		h.definePending(ctx, h.at(svc.Name)[0], svc.Name)
 		h.DropBrokenCheckpoints(ctx, svc.Name)
 	}

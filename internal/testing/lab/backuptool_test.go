@@ -84,6 +84,9 @@ func TestBackupTool(t *testing.T) {
 		shell(t, p.host2, "virtnbdbackup -U qemu:///system -d linux -l full -n -o "+p.dir+"/plain")
 		wantOutput(t, p.host2, p.backup(), "Backup level: [full]")
 		wantOutput(t, p.host2, p.backup(), "Backup level: [inc]")
+		if n := strings.Count(run(t, p.host2, "cat", "/var/log/cmand.log"), "have lost their bitmaps"); n != 1 {
+			t.Errorf("the broken checkpoints were dropped %d times; want once", n)
+		}
 	})
 	p.step(t, "disk moves", func(t *testing.T) {
 		p.bringUp(t, p.host1)
