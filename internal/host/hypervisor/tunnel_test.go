@@ -240,3 +240,59 @@ func TestUnusedLoginIsClosed(t *testing.T) {
 		}
 	})
 }
+
+// A kept connection never fails the next migration by itself, and never hides the failure of a new login.
+func TestKeptLoginAfterTheTargetHasChanged(t *testing.T) {
+	reboots := func(_ *pair, kept remote) { kept.Close() }
+	fallsSilent := func(p *pair, _ remote) {
+		p.host.limits.monitor = 200 * time.Millisecond
+		p.onceAt("ssh: dial libvirt-sock", 1, hangs)
+	}
+	for name, tt := range map[string]struct {
+		change  func(p *pair, kept remote)
+		mapping string
+		refusal error // of a new login
+		logins  int
+	}{
+		"it has rebooted":                {change: reboots, logins: 2},
+		"it has rebooted with a new key": {change: reboots, refusal: errors.New("the host key has changed"), logins: 2},
+		"its old address is silent":      {change: fallsSilent, logins: 2},
+		"it hangs":                       {change: fallsSilent, refusal: errors.New("timed out"), logins: 2},
+		"it is mapped to a new address":  {change: func(*pair, remote) {}, mapping: "host2:host2-fast", logins: 2},
+		"libvirtd has restarted": {logins: 1, change: func(p *pair, kept remote) {
+			p.target.listener.Close()
+			p.target = p.libvirtd(t, "restarted")
+			kept.(*sshTo).libvirtd = p.target
+		}},
+	} {
+		p := newPair(t)
+		p.host.limits = defaultLimits
+		p.host.limits.login, p.host.limits.monitor = time.Hour, time.Minute
+		var last remote
+		dial, logins := p.host.dial, 0
+		p.host.dial = func(ctx context.Context, to ssh.Destination) (_ remote, err error) {
+			if logins++; logins > 1 && tt.refusal != nil {
+				return nil, tt.refusal
+			}
+			last, err = dial(ctx, to)
+			return last, err
+		}
+		if err := p.host.Migrate(t.Context(), vm("web"), "host2", nil); err != nil {
+			t.Fatal(err)
+		}
+		tt.change(p, last)
+		p.source.put("db", false)
+		svc := vm("db")
+		svc.VM.Mapping = tt.mapping
+		err := p.host.Migrate(t.Context(), svc, "host2", nil)
+		if !errors.Is(err, tt.refusal) || logins != tt.logins {
+			t.Errorf("%s: Migrate = %v after %d logins; want %v after %d", name, err, logins, tt.refusal, tt.logins)
+		}
+		if here, there := p.source.runs("db"), p.target.runs("db"); here == there || there != (err == nil) {
+			t.Errorf("%s: Migrate = %v; the VM runs here: %v, there: %v", name, err, here, there)
+		}
+		if tt.refusal != nil {
+			wantOutcome(t, err, StillHere, tt.refusal.Error())
+		}
+	}
+}
