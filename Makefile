@@ -113,7 +113,7 @@ bench-failover: deps-bench build ## measure failover with each kind of quorum
 bench-cord: deps-bench build ## measure the failover after a pulled cord beside Pacemaker with sbd
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkPulledCord$$/$(ONLY)' -benchtime 1x || exit; done
 bench-fullhost: deps-bench build ## measure the drain and failover of a full node
-	$(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
+	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x || exit; done
 bench-reboot: deps-bench build ## measure a rolling reboot beside Pacemaker
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkRollingReboot$$/$(ONLY)' -benchtime 1x || exit; done
 .PHONY: token-hold

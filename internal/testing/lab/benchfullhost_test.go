@@ -39,8 +39,8 @@ type fullHost struct {
 }
 
 // BenchmarkFullHost drains a host with many VMs, fills it again, and cuts its power. Plain virsh
-// shows what the migrations and starts cost by themselves. Each run builds a new cluster, so
-// repeat it with -count.
+// shows what the migrations and starts cost by themselves. Each run builds a new cluster. Repeat the
+// whole command, because -count would not alternate between the contenders.
 func BenchmarkFullHost(b *testing.B) {
 	for _, kind := range []struct {
 		name    string
