@@ -18,6 +18,10 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	case local.Send:
 		d.send(ctx, e.Data)
 	case local.Applied:
+		if _, routine := e.Event.(rgmanager.LoadSampled); routine {
+			d.statusChanged() // the protection report stays valid
+			break
+		}
 		switch e.Event.(type) {
 		case rgmanager.RecordsReported, rgmanager.Inquired: // routine
 		default:

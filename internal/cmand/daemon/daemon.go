@@ -189,6 +189,8 @@ type Options struct {
 	HostTargets []readiness.Target
 	// Sizer measures this node and its VMs. If it is nil, their sizes stay unknown.
 	Sizer Sizer
+	// CPUMeter supplies the samples for balancing. If it is nil, this node takes no part in that.
+	CPUMeter CPUMeter
 	// Observer measures the load, takes screenshots and reads addresses. If it is nil, they are refused.
 	Observer Observer
 	// OpenDisplay connects to the display of a VM on this node. If it is nil, consoles are refused.
@@ -367,6 +369,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.monitorDevice(inner) })
 	d.wg.Go(func() { d.monitor.Run(inner) })
 	d.wg.Go(func() { d.monitorSizes(inner) })
+	d.wg.Go(func() { d.monitorLoad(inner) })
 	d.startAudits(inner)
 	if d.o.Storage != nil {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })

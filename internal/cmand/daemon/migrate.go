@@ -32,10 +32,14 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 	if a.Force {
 		x.Hypervisor.EndJobs(ctx, svc.Name)
 	}
+	vm := *svc
+	if a.Unthrottled && vm.VM != nil {
+		vm.VM = vm.VM.Unthrottled()
+	}
 	began := time.Now()
 	var sentAt time.Time
 	var sent, last cluster.Progress
-	here, err := x.Hypervisor.Migrate(ctx, *svc, to.Name, func(p cluster.Progress) {
+	here, err := x.Hypervisor.Migrate(ctx, vm, to.Name, func(p cluster.Progress) {
 		last = p
 		// Every message keeps corosync busy for 30 token rotations, so concurrent migrations report together.
 		period := time.Now().Truncate(progressTime)

@@ -82,10 +82,14 @@ func (d *Daemon) event() *wire.Event {
 	return d.shown
 }
 
-// changed invalidates the cached status and protection report, drops finished migrations, and wakes the
-// Watch calls.
+// changed invalidates the cached protection report and status.
 func (d *Daemon) changed() {
 	d.protection.current.Store(false)
+	d.statusChanged()
+}
+
+// statusChanged invalidates the cached status, drops finished migrations, and wakes the Watch calls.
+func (d *Daemon) statusChanged() {
 	d.stale = true
 	maps.DeleteFunc(d.migrations, func(name string, m cluster.Migration) bool {
 		record, ok := d.core.Manager().Ownership(name)

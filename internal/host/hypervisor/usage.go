@@ -21,10 +21,10 @@ const (
 
 // counters is one sample of the resource usage of a host and its running domains. CPU times are in nanoseconds.
 type counters struct {
-	at     time.Time
-	busy   uint64
-	memory cluster.MiB
-	guests map[string]uint64
+	at         time.Time
+	busy, idle uint64
+	memory     cluster.MiB
+	guests     map[string]uint64
 }
 
 // Usage measures the load of this host and its running domains, which takes a second. It sends
@@ -58,6 +58,24 @@ func (h *Host) Usage(ctx context.Context) (usage cluster.Usage, err error) {
 	return usage, nil
 }
 
+// CPUTimes reads the counters from which Usage is calculated.
+func (h *Host) CPUTimes(ctx context.Context) (cluster.CPUTimes, error) {
+	times := cluster.CPUTimes{Guests: map[string]time.Duration{}}
+	for _, c := range h.all() {
+		r, err := query(ctx, c, usageQuery, readCounters)
+		if err != nil {
+			return times, err
+		}
+		if times.At.IsZero() || c.uri == h.uri {
+			times.At, times.Busy, times.Idle = r.at, time.Duration(r.busy), time.Duration(r.idle)
+		}
+		for name, spent := range r.guests {
+			times.Guests[name] = time.Duration(spent)
+		}
+	}
+	return times, nil
+}
+
 func readCounters(_ context.Context, l *link) (r counters, err error) {
 	r = counters{at: time.Now(), guests: map[string]uint64{}}
 	cpu, err := l.GetCPUStats(int(libvirt.NODE_CPU_STATS_ALL_CPUS), 0)
@@ -69,6 +87,7 @@ func readCounters(_ context.Context, l *link) (r counters, err error) {
 		return r, err
 	}
 	r.busy = cpu.Kernel + cpu.User // guest CPU time is included in user time
+	r.idle = cpu.Idle + cpu.Iowait
 	r.memory = cluster.MiB((memory.Total - min(memory.Total, memory.Free+memory.Buffers+memory.Cached)) >> 10)
 	domains, err := l.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_ACTIVE)
 	for i := range domains {

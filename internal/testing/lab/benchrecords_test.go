@@ -65,7 +65,13 @@ func BenchmarkIdle(b *testing.B) {
 			awaitOutput(b, measured, want, vms, "sh", "-c", "sleep 2; clustat --json")
 		}
 	}
-	measureIdle(b, measured)
+	b.Run("balance=off", func(b *testing.B) { measureIdle(b, measured) })
+	b.Run("balance=advise", func(b *testing.B) {
+		must(b, measured.WriteFile("/run/next.conf", strings.NewReplacer(`config_version="1"`, `config_version="2"`, "<rm ", `<rm balance="advise" `).Replace(text), 0o600))
+		run(b, measured, "ccs_tool", "update", "/run/next.conf")
+		awaitOutput(b, measured, `"percent"`, nodes, "sh", "-c", "sleep 10; clustat --json")
+		measureIdle(b, measured)
+	})
 }
 
 // measureIdle waits for the end of the start-up work, and then observes a node for a minute at a time.
