@@ -14,7 +14,7 @@ import (
 // returned empty, as a rebalance would. It decides after each sample, and after each of its migrations.
 
 var (
-	whyRelief = reason.Define("relief", "the CPUs of {0} stay busy, and the VM uses {1} of them; "+
+	whyRelief = reason.Define("relief", "the CPUs of {0} stay busy, and the VM uses at least {1} CPUs; "+
 		"the load of {0} should fall from {2}% to {3}%, and that of {4} rise from {5}% to at most {6}%")
 	whyMakesRoom     = reason.Define("makes-room", "the CPUs of {0} stay busy at {1}%, and {2} needs free memory to take {3} without a risk")
 	whyRefill        = reason.Define("refill", "{0} has returned after a failure; {1}% of its memory is allocated, and {2}% on {3}")
@@ -22,7 +22,7 @@ var (
 	whyNodeChanging  = reason.Define("node-changing", "{0} is joining, leaving, being drained or awaiting fencing")
 	whyOtherWork     = reason.Define("other-work", "another operation is in progress")
 	whyRebootOpen    = reason.Define("reboot-open", "a rolling reboot is in progress")
-	whyNoRelief      = reason.Define("no-relief", "no migration would help enough without making another node as busy")
+	whyNoRelief      = reason.Define("no-relief", "given the load of the last hour, no migration would help enough without making another node as busy")
 	whyNoLoadTarget  = reason.Define("no-load-target", "no other node accepts VMs and has reported its load")
 	whyNotBalanced   = reason.Define("not-balanced", "moving {0} to {1} would help, but {2}")
 	whyAddsRisk      = reason.Define("adds-risk", "{0} would then not survive the failure of {1}")

@@ -41,11 +41,13 @@ func (e AgentChanged) String() string {
 // Since returns the event's protocol version.
 func (AgentChanged) Since() int { return featureGuests }
 
-// applyGuests is Manager.apply for the reports about the inside of a VM.
+// applyGuests is Manager.apply for the reports about what the guests do.
 func (m *Manager) applyGuests(ev Event) {
 	switch ev := ev.(type) {
 	case Impaired:
 		m.impaired(ev)
+	case LoadSampled:
+		m.loadSampled(ev)
 	case GuestReady:
 		m.guestReady(ev)
 	case AgentChanged:

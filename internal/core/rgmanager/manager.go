@@ -270,8 +270,6 @@ func (m *Manager) apply(ev Event) {
 		m.Tracker.DiskRead(m.quorumView(), ev.Ring, cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed})
 	case Measured:
 		m.measured(ev.Node, ev.Measurement)
-	case LoadSampled:
-		m.loadSampled(ev)
 	case HealthChanged:
 		m.healthChanged(ev)
 	case FenceChecked, Audited:

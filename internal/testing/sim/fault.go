@@ -33,8 +33,6 @@ func (s *Sim) do(c scenario.Command) {
 	s.useTool(o)
 	s.playGuest(o)
 	switch o.verb {
-	case "overload":
-		s.overload(o)
 	case "cut":
 		s.topology()
 	case "split":

@@ -113,9 +113,11 @@ type guests struct {
 	poweredOff   map[string]bool        // the VMs whose guest has ever shut itself down
 }
 
-// playGuest plays the commands of NewGuests that are no requests.
+// playGuest plays the commands of NewGuests and NewBalance that are no requests.
 func (s *Sim) playGuest(o order) {
 	switch o.verb {
+	case "overload":
+		s.overload(o)
 	case "ordered":
 		s.guests.ordered = true
 	case "boots":
