@@ -33,14 +33,14 @@ var generators = []scheduleGenerator{
 	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},
-	{name: "services", schedule: NewServices, share: 7},
+	{name: "services", schedule: NewServices, share: 6},
 	{name: "faults", schedule: NewFaults, share: 7},
 	{name: "probes", schedule: NewProbes, share: 3, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`impaired .*its disk requests fail`),
 		regexp.MustCompile(`impaired .*idle or stalled`),
 	}},
-	{name: "maintenance", schedule: NewMaintenance, share: 7},
-	{name: "outages", schedule: newOutage, share: 7},
+	{name: "maintenance", schedule: NewMaintenance, share: 6},
+	{name: "outages", schedule: newOutage, share: 6},
 	{name: "device", schedule: NewDevice, share: 7},
 	{name: "witness", schedule: NewWitness, share: 6, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`the witness shows that node . runs nothing`),
