@@ -81,7 +81,7 @@ func (h *hosts) runningVM(t *testing.T, here *Host) {
 		eventually(t, "the result of "+step[0], func() error {
 			r := readiness.Check(t.Context(), node, req)
 			got := r.Problems["vm:vm1"]
-			if len(got) != min(1, len(step[1])) || !strings.HasPrefix(got.Summary(cluster.MigrationBlocker), step[1]) || !strings.Contains(fmt.Sprint(r.Uses), "/extra") {
+			if len(got) != min(1, len(step[1])) || !strings.HasPrefix(got.Summary(readiness.Busy), step[1]) || !strings.Contains(fmt.Sprint(r.Uses), "/extra") {
 				return fmt.Errorf("%+v", r)
 			}
 			return nil
