@@ -22,9 +22,7 @@ func NewBalance(seed uint64) *Schedule {
 	p.settings.limits += ` balance="auto"`
 	g := generator{r: r, set: p.settings}
 	if mixesReleases {
-		at, node := between(r, 5000, 40_000), g.node()
-		p.add(at, "upgrade "+node+" older")
-		p.add(at+between(r, 5000, 40_000), "upgrade "+node)
+		p.addOlderRelease(r, between(r, 5000, 40_000), g.node())
 	}
 	for _, c := range slices.Clone(p.Commands) {
 		if r.IntN(2) == 0 {

@@ -33,9 +33,7 @@ func NewGuests(seed uint64) *Schedule {
 	p.addOrder(r)
 	g := generator{r: r, set: p.settings}
 	if mixesReleases {
-		at, node := between(r, 0, 40_000), g.node()
-		p.add(at, "upgrade "+node+" older")
-		p.add(at+between(r, 5000, 40_000), "upgrade "+node)
+		p.addOlderRelease(r, between(r, 0, 40_000), g.node())
 	}
 	for _, c := range slices.Clone(p.Commands) {
 		if c.Verb == "move-disk" {
@@ -60,6 +58,12 @@ func NewGuests(seed uint64) *Schedule {
 		}
 	}
 	return p
+}
+
+// addOlderRelease lets a node run the previous release for a while.
+func (p *Schedule) addOlderRelease(r *rand.Rand, at int64, node string) {
+	p.add(at, "upgrade "+node+" older")
+	p.add(at+between(r, 5000, 40_000), "upgrade "+node)
 }
 
 // addOrder gives the services predecessors, and the VMs their guest attributes and boot times.
