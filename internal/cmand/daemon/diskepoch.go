@@ -16,6 +16,8 @@ type EpochStore interface {
 	Epoch(ctx context.Context) (cluster.EpochStamp, error)
 	// StoreEpoch writes this node's stamp. If that fails, the next disk heartbeat writes it.
 	StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) error
+	// RaiseSerial has a later disk heartbeat raise the stamp's serial. It does not block.
+	RaiseSerial(serial int64)
 }
 
 // epochTimeout bounds one call of an EpochStore.
@@ -29,7 +31,7 @@ func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgm
 	defer cancel()
 	stamp, err := x.EpochStore.Epoch(ctx)
 	if err == nil {
-		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed}
+		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed, Serial: stamp.Serial}
 	}
 	// With quorum, no warning is needed, because the status of the quorum device shows the problem.
 	if !a.Quorate {

@@ -2,6 +2,9 @@ package daemon_test
 
 import (
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -39,6 +42,10 @@ func (d *quorumDisk) StoreEpoch(_ context.Context, stamp cluster.EpochStamp) err
 	return nil
 }
 
+func (d *quorumDisk) RaiseSerial(serial int64) {
+	_ = d.StoreEpoch(context.Background(), cluster.EpochStamp{Serial: serial})
+}
+
 func (d *quorumDisk) fail(failing bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -50,13 +57,21 @@ type diskPair struct {
 	*daemontest.Cluster
 	quorumDisk *quorumDisk
 	disks      map[cluster.NodeID]*daemontest.Disk
+	stateDirs  map[cluster.NodeID]string
 }
 
 func withDiskPair(t *testing.T, stamp cluster.EpochStamp, test func(*testing.T, diskPair)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := diskPair{daemontest.New(t, 1), &quorumDisk{stamp: stamp}, disksOf(2)}
+		c := diskPair{daemontest.New(t, 1), &quorumDisk{stamp: stamp}, disksOf(2), map[cluster.NodeID]string{}}
 		defer c.Close()
-		c.Adjust = func(id cluster.NodeID, o *daemon.Options) { o.Disk, o.EpochStore = c.disks[id].Files(), c.quorumDisk }
+		c.Adjust = func(id cluster.NodeID, o *daemon.Options) {
+			o.Disk, o.EpochStore = c.disks[id].Files(), c.quorumDisk
+			o.SetOutdated = func(bool) {}
+			o.Device = func(context.Context) *cluster.QuorumDevice {
+				return &cluster.QuorumDevice{Votes: 1, Running: true, Voting: true}
+			}
+			c.stateDirs[id] = o.StateDir
+		}
 		c.World.Define("a", 1)
 		c.Write(strings.Replace(config(2, 1, `<vm name="a"/>`), "<rm>", `<quorumd label="q"/><rm>`, 1), 1, 2)
 		c.Start(1, 2)
@@ -86,8 +101,17 @@ func TestNodeWaitsOnlyForAMissedChange(t *testing.T) {
 		waits   bool
 	}{
 		"it left first": {events: func(_ *testing.T, c diskPair) { c.cutPower(2) }},
-		"the disk has the epochs of an earlier cluster": {earlier: cluster.EpochStamp{Epoch: 500}, events: func(_ *testing.T, c diskPair) {}},
+		"the disk has the epochs of an earlier cluster": {earlier: cluster.EpochStamp{Epoch: 500, Serial: 1 << 50}, events: func(_ *testing.T, c diskPair) {}},
 		"it missed a record":                            {waits: true, events: func(_ *testing.T, c diskPair) { c.cutPower(2); c.changeRecord() }},
+		"it stored a record":                            {events: func(_ *testing.T, c diskPair) { c.changeRecord() }},
+		"it has lost a change that it had stored": {waits: true, events: func(t *testing.T, c diskPair) {
+			file := filepath.Join(c.stateDirs[2], "intent.json")
+			image, err := os.ReadFile(file)
+			c.changeRecord()
+			if err = errors.Join(err, os.WriteFile(file, image, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}},
 		"it missed an order": {waits: true, events: func(t *testing.T, c diskPair) {
 			c.cutPower(2)
 			act(t, c.Cluster, 1, wire.Action{Verb: cluster.Freeze, Service: "vm:a"}, cluster.Success)

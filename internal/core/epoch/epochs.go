@@ -82,16 +82,6 @@ func (t *Tracker) MembersChanged(v View, left cluster.NodeIDs, latest uint64) {
 	}
 }
 
-// Reunited marks all earlier epochs as out of date when the last offline node has returned. That node must catch up
-// in any case, so only a disk that is restored from a backup can have such an epoch afterwards. It must be called
-// after MembersChanged.
-func (t *Tracker) Reunited(v View) {
-	returned := v.any(func(n Node) bool { return !t.Roster.synced(n.ID) })
-	if returned && len(v.absent()) == 0 {
-		t.changeMissed(v)
-	}
-}
-
 // StateChanged records that the absent nodes, if any, have missed a change. It must be called after every
 // change of the durable state: cluster.conf, the administrators' settings or a VM record.
 func (t *Tracker) StateChanged(v View) {

@@ -10,10 +10,11 @@ import (
 // they form a quorum.
 type Check struct {
 	Awaited cluster.NodeIDs `json:",omitempty"` // absent nodes that may have newer state
-	// DiskRead is set when DiskEpoch and DiskMissed hold the stamp of the quorum disk.
+	// DiskRead is set when DiskEpoch, DiskMissed and DiskSerial hold the stamp of the quorum disk.
 	DiskRead   bool   `json:",omitempty"`
 	DiskEpoch  uint64 `json:",omitempty"`
 	DiskMissed uint64 `json:",omitempty"`
+	DiskSerial int64  `json:",omitempty" since:"13"`
 	Overridden bool   `json:",omitempty"` // cman_tool expected has overridden the check
 }
 
@@ -59,7 +60,7 @@ func (t *Tracker) provenCurrent(v View, latest uint64) bool {
 	wereInLast := v.any(hasState) && latest <= t.Latest()
 	switch {
 	case t.Stale.DiskRead:
-		return t.Stale.DiskEpoch == 0 || wereInLast && !t.BehindDisk()
+		return t.Stale.DiskEpoch == 0 || wereInLast && !t.BehindDisk() && !t.RolledBack(v)
 	case v.Conf.QuorumDisk != nil && !v.Manual:
 		return false
 	}
@@ -70,6 +71,10 @@ func (t *Tracker) provenCurrent(v View, latest uint64) bool {
 func (t *Tracker) BehindDisk() bool {
 	return cluster.EpochStamp{Epoch: t.Stale.DiskEpoch, Missed: t.Stale.DiskMissed}.Needed() > t.Latest()
 }
+
+// RolledBack reports whether the stamp that was read shows a change that the members no longer have. The result
+// has that meaning only if BehindDisk is false.
+func (t *Tracker) RolledBack(v View) bool { return t.Stale.DiskSerial > v.Serial }
 
 // Override lets the next Prove accept the members' state, after cman_tool expected.
 func (t *Tracker) Override(v View) { t.Stale.Overridden = !v.Quorate && v.keepsRoster() }

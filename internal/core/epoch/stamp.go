@@ -22,6 +22,7 @@ func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.EpochStamp
 	case !t.AwaitsDisk(v) || ring != v.Ring:
 	case !v.Quorate:
 		t.Stale.DiskRead, t.Stale.DiskEpoch, t.Stale.DiskMissed = true, stamp.Epoch, stamp.Missed
+		t.Stale.DiskSerial = stamp.Serial
 	case stamp.Epoch > t.Latest():
 		// The stamp was written by an earlier cluster, or before the nodes were restored to older state.
 		t.Promised, t.Missed = stamp.Epoch+1, stamp.Epoch+1
@@ -38,4 +39,19 @@ func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.EpochStamp
 func (t *Tracker) Durable(v View) bool {
 	unnoticed := t.epochStampPending(v) || t.leftBeforeJoinStored(v)
 	return !unnoticed || !v.Conf.CouldFormQuorum(v.absent())
+}
+
+// StoredSerial returns the serial for the stamp, or 0. Every node that the stamp's epochs accept has confirmed that
+// serial, so it may reach the disk at any later time, or never, and nothing waits for it.
+func (t *Tracker) StoredSerial(v View) int64 {
+	if !v.WritesEpochStamp() {
+		return 0
+	}
+	serial, rejectsAbsent := v.Serial, t.StampedEpoch >= t.Latest()
+	for _, n := range v.Nodes {
+		if n.Member || !rejectsAbsent {
+			serial = min(serial, n.Serial)
+		}
+	}
+	return serial
 }

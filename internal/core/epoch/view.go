@@ -17,6 +17,8 @@ type View struct {
 	// Missing returns which VM records a node has not stored. It is a function so that the scan of all
 	// records runs only when needed.
 	Missing func(cluster.NodeID) Missing
+	// Serial numbers the latest change that the members know (see cluster.EpochStamp).
+	Serial int64
 
 	Quorate  bool
 	Manual   bool // cman_tool expected has set the expected votes
@@ -32,6 +34,8 @@ type Node struct {
 	Down       bool // the node was fenced, or has left cleanly
 	HasIntent  bool // the node has stored the latest intent: administrators' settings, such as disabled services
 	Unreported bool // the node is a member that has not yet reported its VM records
+
+	Serial int64 // the latest View.Serial that the node has confirmed as stored
 }
 
 // Missing describes the VM records (replicated definitions, disk chains, UEFI and TPM state) that a node has

@@ -137,7 +137,7 @@ func (c *Core) syncIntent() {
 	if !c.InStep() || !m.Quorate || store.writing {
 		return
 	}
-	next := rgmanager.IntentStored{Node: c.local, Incarnation: m.Incarnation(c.local), Revision: m.Revision}
+	next := rgmanager.IntentStored{Node: c.local, Incarnation: m.Incarnation(c.local), Revision: m.RevisionToStore()}
 	retry := !store.retryAt.IsZero() && !c.now.Before(store.retryAt)
 	if next == store.latest && !retry && !c.nodeStatesChanged() {
 		return

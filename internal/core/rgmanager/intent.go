@@ -80,7 +80,7 @@ func (e IntentStored) String() string { return fmt.Sprintf("intent stored on %d"
 
 // Intent returns a copy of the current intent.
 func (m *Manager) Intent() Intent {
-	i := Intent{Revision: m.Revision, Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
+	i := Intent{Revision: m.RevisionToStore(), Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
 	i.Unwatched, i.Watchdogs = maps.Clone(m.Unwatched), maps.Clone(m.Watchdogs)
 	i.Rolling = m.Rolling.clone()
 	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
@@ -106,7 +106,7 @@ func (s *service) intent() serviceIntent {
 // restoreIntent adopts a stored intent if it is newer than the current one. After a cold start, all
 // settings except maintenance mode are dropped, as in RHCS, unless remember_state is set.
 func (m *Manager) restoreIntent(i Intent, coldStart bool) {
-	if i.Revision.Compare(m.Revision) <= 0 {
+	if i.Revision.Compare(m.RevisionToStore()) <= 0 {
 		return
 	}
 	if coldStart && !m.conf.RememberState {
@@ -142,7 +142,7 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 func (m *Manager) intentChanged() {
 	if m.Quorate {
 		m.Tracker.StateChanged(m.epochView())
-		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), max(m.Revision.Serial+1, m.Shown(m.Now))}
+		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), m.nextSerial()}
 	}
 }
 

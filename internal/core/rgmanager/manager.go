@@ -267,7 +267,7 @@ func (m *Manager) apply(ev Event) {
 	case StoreFailed:
 		m.Tracker.StoreFailed(m.epochView(), ev.Node)
 	case DiskEpoch:
-		m.Tracker.DiskRead(m.quorumView(), ev.Ring, cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed})
+		m.diskEpochRead(ev)
 	case Measured:
 		m.measured(ev.Node, ev.Measurement)
 	case HealthChanged:

@@ -57,9 +57,6 @@ func (m *Manager) membership(ev View) {
 	if len(left)+len(joined) > 0 {
 		m.Tracker.MembersChanged(m.epochView(), left, ev.Latest)
 	}
-	if len(joined) > 0 && m.protocol >= featureOldBackup {
-		m.Tracker.Reunited(m.epochView())
-	}
 	if m.quorumView().ProvesByRoster() && len(joined) > 0 {
 		// Start a new revision of the Intent. By confirming it, a node proves that it has stored the new
 		// roster, the list of members and nodes that have yet to be fenced.

@@ -14,7 +14,7 @@ const (
 	featureIdleGuests    = 13 // fault_fencing spares an idle guest on other storage, and records each guest that it ends
 	featureAskLateNode   = 13 // the restarted target of a failed migration is asked again at once
 	featureRestoredOwner = 13 // an owner that was restored from a backup before its fencing is no longer the holder
-	featureOldBackup     = 13 // the quorum disk rejects a backup from before the latest return of a node
+	featureOldBackup     = 13 // the quorum disk rejects a node that has lost changes which it had stored
 	featureLateTakeover  = 13 // the node of a two_node pair that left last spares a silent peer too
 	featureUnknownResult = 13 // a loss of quorum does not refuse the requests that were accepted
 	featureLiveReturn    = 13 // only a VM that can migrate returns after a shutdown that met its restart
@@ -41,6 +41,9 @@ func (m *Manager) speak(protocol int) {
 		m.forgetOtherTools()
 	}
 	m.downgradeAudits()
+	if m.protocol < featureOldBackup {
+		m.Revision, m.RaisedSerial, m.Stale.DiskSerial = m.RevisionToStore(), 0, 0
+	}
 	for _, s := range m.order {
 		if s.Want == wantStopped && m.protocol < featureStopOwed {
 			s.Want = wantDisabled

@@ -24,7 +24,7 @@ func (m *Manager) CountsAsComplete(id cluster.NodeID) bool {
 // queries that run after every event.
 func (m *Manager) quorumView() epoch.View {
 	return epoch.View{Conf: m.conf, Ring: m.Ring, Quorate: m.Quorate, Manual: m.ExpectedOverride != 0,
-		Updating: m.Update != nil, Shrinks: m.Update != nil && m.Update.LowersQuorum}
+		Updating: m.Update != nil, Shrinks: m.Update != nil && m.Update.LowersQuorum, Serial: m.RevisionToStore().Serial}
 }
 
 // epochView returns the facts about the quorum and its nodes from which package epoch decides whether the
@@ -38,7 +38,7 @@ func (m *Manager) epochView() epoch.View {
 	for i, id := range m.nodeIDs() {
 		n := m.node(id)
 		v.Nodes[i] = epoch.Node{ID: id, Online: n.Online, Member: n.isMember(), Down: n.down(),
-			HasIntent: n.Stored.Compare(m.Revision) >= 0, Unreported: m.AwaitsInventory(id)}
+			HasIntent: n.Stored.Compare(m.Revision) >= 0, Unreported: m.AwaitsInventory(id), Serial: n.Stored.Serial}
 	}
 	return v
 }

@@ -16,10 +16,20 @@ type DiskEpoch struct {
 	Ring   cluster.RingID // the membership in which the stamp was read
 	Epoch  uint64
 	Missed uint64 `json:",omitempty"`
+	Serial Time   `json:",omitempty" since:"13"`
 }
 
 func (DiskEpoch) kind() string     { return "disk epoch" }
 func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum disk", e.Epoch) }
+
+func (m *Manager) diskEpochRead(ev DiskEpoch) {
+	stamp := cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed}
+	if m.protocol >= featureOldBackup {
+		stamp.Serial = ev.Serial
+	}
+	m.Tracker.DiskRead(m.quorumView(), ev.Ring, stamp)
+	m.raiseSerial(stamp.Serial) // a quorum that continues from older state is current from now on
+}
 
 // AwaitsDiskEpoch reports whether the quorum disk must be read. That is the case if a quorum can form only
 // after a DiskEpoch, or if the quorum has not yet found its own stamp on the disk.
@@ -106,6 +116,8 @@ func (m *Manager) staleProblem() string {
 	evidence := "may have run the cluster more recently"
 	if m.Tracker.BehindDisk() {
 		evidence = "ran the cluster more recently, according to the quorum disk"
+	} else if m.Tracker.RolledBack(m.quorumView()) {
+		evidence = "may have changes that this node has lost, as after a restore from a disk image"
 	}
 	return fmt.Sprintf("%s %s; start cmand there, or run 'cman_tool expected -e 1' to continue without the changes made there", m.names(m.Stale.Awaited), evidence)
 }

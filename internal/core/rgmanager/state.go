@@ -38,6 +38,8 @@ type state struct {
 	Switch      *maintenanceSwitch `json:",omitempty"`
 	// Revision is the current version of the administrators' persistent settings (Intent).
 	Revision Revision `json:",omitzero"`
+	// RaisedSerial is stored in place of Revision.Serial if it is higher. See serial.go.
+	RaisedSerial Time `json:",omitempty" since:"13"`
 
 	// Nodes holds the nodes in cluster.conf, and those that were removed from it while they were members.
 	// Read it through Manager.node.

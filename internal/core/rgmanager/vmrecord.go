@@ -171,6 +171,7 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	old, work := m.VMRecords[ev.Service].Version, m.VMRecords[ev.Service].Branch
 	if ev.Hash != old.Hash && !ev.OnlyMoved {
 		m.Tracker.StateChanged(m.epochView())
+		m.raiseSerial(m.nextSerial())
 	}
 	next := cluster.RecordVersion{Term: old.Term, Generation: old.Generation + 1, Hash: ev.Hash, Holder: ev.Node, Modified: ev.Modified}
 	if ev.Partial {

@@ -51,7 +51,7 @@ func TestDamageIsNeverMisread(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 2000 {
 		b := Block{Node: 3, State: Running, MaxScore: 1, Incarnation: rng.Uint64(),
-			Extension: Extension{Format: extensionFormat, Claim: true, Ring: Ring{1, rng.Uint64(), 5}, EpochStamp: cluster.EpochStamp{Epoch: rng.Uint64(), Missed: rng.Uint64()}}}
+			Extension: Extension{Format: extensionFormat, Claim: true, Ring: Ring{1, rng.Uint64(), 5}, Epoch: rng.Uint64(), Missed: rng.Uint64(), Serial: rng.Int64()}}
 		block := make([]byte, 512)
 		b.encode(block)
 		if got, err := decodeBlock(block, 3); err != nil || got != b {
@@ -123,7 +123,7 @@ func TestBlockOfFormat1(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := decodeBlock(block, 3)
-	if err != nil || got.Format != 1 || !got.Claim || got.Epoch != 41 || got.Needed() != 41 {
+	if err != nil || got.Format != 1 || !got.Claim || got.Epoch != 41 || got.epochStamp().Needed() != 41 {
 		t.Errorf("read %+v, %v; want format 1, a claim, and epoch 41 as the one that a node needs", got, err)
 	}
 }

@@ -192,7 +192,8 @@ func (e *Election) NextBlock() *Block {
 	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation,
 		Score: uint16(e.score.Points), MaxScore: uint16(e.set.MaxScore()),
 		Extension: Extension{Format: extensionFormat, Claim: e.claim, Holding: e.holding, Failing: e.score.Known && e.score.Latest < e.set.MinScore,
-			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum, EpochStamp: e.epochStamp,
+			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum,
+			Epoch: e.epochStamp.Epoch, Missed: e.epochStamp.Missed, Serial: e.epochStamp.Serial,
 			Terms: Terms{Lease: e.offered, ClaimBeat: e.claimBeat, Guard: e.guard, Standing: e.standing}}}
 }
 

@@ -313,7 +313,7 @@ func TestEviction(t *testing.T) {
 
 func TestEpochBelongsToOneCluster(t *testing.T) {
 	w := newWorld(t, 2, nil)
-	w.disk.Blocks[9].Extension = Extension{Cluster: 1, EpochStamp: cluster.EpochStamp{Epoch: 99}}
+	w.disk.Blocks[9].Extension = Extension{Cluster: 1, Epoch: 99}
 	w.node(1).RaiseEpochStamp(cluster.EpochStamp{Epoch: 7})
 	w.run(token)
 	w.restart(1)

@@ -117,17 +117,22 @@ type Block struct {
 // Extension is the part of a block that RHCS neither reads nor writes. It is stored big-endian,
 // in this order. Later formats may only append fields.
 type Extension struct {
-	Format             uint16 // 0 means that the block has no extension
-	Claim              bool   // the node bids for the disk's votes on behalf of the membership in Ring
-	Holding            bool   // the node has won the votes
-	Failing            bool   // the latest runs of the node's heuristics give an insufficient score
-	Ring               Ring
-	Beat               uint64        // changes with every write
-	Renewed            time.Duration // when the node last renewed its time-limited claim, on its own boot clock
-	Interval           time.Duration
-	Cluster            uint32 // CRC-32 of the name of the cluster that wrote EpochStamp
-	cluster.EpochStamp        // in format 1, the extension ends after Stamp.Epoch
+	Format        uint16 // 0 means that the block has no extension
+	Claim         bool   // the node bids for the disk's votes on behalf of the membership in Ring
+	Holding       bool   // the node has won the votes
+	Failing       bool   // the latest runs of the node's heuristics give an insufficient score
+	Ring          Ring
+	Beat          uint64        // changes with every write
+	Renewed       time.Duration // when the node last renewed its time-limited claim, on its own boot clock
+	Interval      time.Duration
+	Cluster       uint32 // CRC-32 of the name of the cluster that wrote the stamp
+	Epoch, Missed uint64 // of the stamp; in format 1, the extension ends after Epoch
 	Terms
+	Serial int64 // of the stamp
+}
+
+func (x Extension) epochStamp() cluster.EpochStamp {
+	return cluster.EpochStamp{Epoch: x.Epoch, Missed: x.Missed, Serial: x.Serial}
 }
 
 // Terms is what a node states about its claim.

@@ -45,7 +45,7 @@ func (e *Election) observe(c Cycle) (down Set) {
 			} else if e.started && b.Epoch > e.epochStamp.Epoch && !b.Ring.Members.Has(e.set.Local) {
 				e.ahead |= SetOf(id)
 			}
-			e.RaiseEpochStamp(b.EpochStamp)
+			e.RaiseEpochStamp(b.epochStamp())
 		}
 		switch {
 		case first:

@@ -6,8 +6,6 @@ import (
 	"os"
 	"testing"
 	"time"
-
-	"fangnetz/internal/model/cluster"
 )
 
 // testdata/block-0.5.hex is the start of a block that release 0.5.0 has written.
@@ -22,7 +20,7 @@ func TestBlockOfFormat3(t *testing.T) {
 	}
 	want := Block{Node: 3, Writer: 3, State: Master, Time: 1798416000, Incarnation: 7, Score: 1, MaxScore: 2, Average: time.Millisecond, Last: 2 * time.Millisecond,
 		Extension: Extension{Format: 3, Claim: true, Holding: true, Ring: Ring{Leader: 1, Seq: 12, Members: 5}, Beat: 99, Renewed: time.Hour, Interval: time.Second,
-			Cluster: 1234, EpochStamp: cluster.EpochStamp{Epoch: 41, Missed: 40}}}
+			Cluster: 1234, Epoch: 41, Missed: 40}}
 	if got, err := decodeBlock(block, 3); err != nil || got != want {
 		t.Errorf("decodeBlock = %+v, %v; want %+v", got, err, want)
 	}

@@ -38,6 +38,7 @@ type Supervisor struct {
 	conf       atomic.Pointer[conf.Config]
 	epochStamp atomic.Value // latest cluster.EpochStamp; sent with every request in case qdiskd has restarted
 
+	serial        atomic.Int64
 	outdated      atomic.Bool
 	rank          atomic.Value // cluster.SplitRank
 	off           atomic.Value // qdisk.SilentClaim
@@ -135,6 +136,7 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	for {
 		r := request{Sync: sync, Outdated: s.outdated.Load()}
 		r.EpochStamp, _ = s.epochStamp.Load().(cluster.EpochStamp)
+		r.Serial = s.serial.Load()
 		r.Off, _ = s.off.Load().(qdisk.SilentClaim)
 		if rank, known := s.rank.Load().(cluster.SplitRank); known {
 			r.Rank = &rank
@@ -189,6 +191,9 @@ func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) e
 	_, err := s.ask(ctx, true)
 	return err
 }
+
+// RaiseSerial raises the stamp's serial. The next request passes it on to the process. Calls must not be concurrent.
+func (s *Supervisor) RaiseSerial(serial int64) { s.serial.Store(max(s.serial.Load(), serial)) }
 
 // SetOutdated records whether cmand is waiting for a node with newer cluster state. The next request
 // passes that on to the process.

@@ -9,6 +9,9 @@ type EpochStamp struct {
 	// was up to date in that epoch or a later one has missed nothing. If Missed is 0, Epoch is used instead,
 	// because release 0.3 did not store this field.
 	Missed uint64 `json:",omitempty"`
+	// Serial numbers the latest change that every up-to-date node has stored. Such a change begins no epoch. A node
+	// with a lower serial has lost state, as after a restore from a disk image.
+	Serial int64 `json:",omitempty"`
 }
 
 // Needed returns the epoch that a node must have reached to be up to date.
@@ -21,5 +24,5 @@ func (s EpochStamp) Needed() uint64 {
 
 // Merge returns a stamp that is at least as recent as both s and `other`.
 func (s EpochStamp) Merge(other EpochStamp) EpochStamp {
-	return EpochStamp{max(s.Epoch, other.Epoch), max(s.Needed(), other.Needed())}
+	return EpochStamp{max(s.Epoch, other.Epoch), max(s.Needed(), other.Needed()), max(s.Serial, other.Serial)}
 }

@@ -29,8 +29,9 @@ type checks struct {
 	disturbances map[scope]period       // that have not ended
 	abandoned    map[string]abandonment // by VM
 	overwritten  map[string]bool        // the hashes of the VM records that a restored backup has replaced
-	unwitnessed  map[string]int         // by VM: the TPM state that was acknowledged after the last heartbeat on the witness
-	untraceable  map[string]int         // unwitnessed at the latest restore
+	unwitnessed  []acknowledgement      // that the witness need not know yet, oldest first
+	witnessed    map[string]int         // by VM: the newest TPM state that the witness must know
+	untraceable  map[string]int         // by VM: the acknowledged TPM state at the latest restore, if the image lacked only unwitnessed ones
 
 	lies      map[string]int64 // machines that ran twice because of a lie: when that began
 	wanted    map[string]bool  // request and service: was asked for
@@ -63,7 +64,7 @@ type mark struct{ applied uint64 }
 
 func newChecks() checks {
 	return checks{usage: usage{}, disturbances: map[scope]period{}, abandoned: map[string]abandonment{},
-		overwritten: map[string]bool{}, unwitnessed: map[string]int{},
+		overwritten: map[string]bool{}, witnessed: map[string]int{},
 		exits: map[member]cluster.Reason{}, activeConfigs: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),

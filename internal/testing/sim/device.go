@@ -109,6 +109,9 @@ func (s *Sim) recount() {
 		} else if h.corosync && !s.set.hasWitness() {
 			_ = h.StoreEpoch(context.Background(), h.disk.record.EpochStamp()) // as every heartbeat does
 		}
+		if p := h.proc; p != nil && p.hasQuorum() && h.hangs <= s.now {
+			h.RaiseSerial(p.core.Manager().StoredSerial())
+		}
 		s.reportDevice(h)
 		h.recount()
 	}
@@ -164,6 +167,16 @@ func (h *host) StoreEpoch(_ context.Context, stamp cluster.EpochStamp) error {
 		}
 	}
 	return nil
+}
+
+// RaiseSerial implements daemon.EpochStore.
+func (h *host) RaiseSerial(serial int64) {
+	stamp := cluster.EpochStamp{Serial: serial}
+	if e := h.witness.election; e != nil {
+		e.RaiseEpochStamp(stamp)
+	} else if !h.s.set.hasWitness() {
+		_ = h.StoreEpoch(context.Background(), stamp) // the next poll tries again
+	}
 }
 
 // isOutdated reports whether cmand has stopped this node's client of the arbiter.

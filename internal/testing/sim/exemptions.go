@@ -392,7 +392,7 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "untraceable-restore", from: []check{i13Start},
-		reason: "The witness took no write between the record and the restore of a node. Only the absent peer knows of that record.",
+		reason: "A restored node lacks only records that were acknowledged later than 2 s before the last quorate heartbeat on the witness.",
 		ends:   "when the peer joins, or the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool {
 			untraceable := s.set.hasWitness() && s.untraceable[c.service] == s.acknowledgedTPM[c.service]

@@ -4,9 +4,11 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
+	epochs "fangnetz/internal/core/epoch"
 	"fangnetz/internal/model/vmrecord"
 )
 
@@ -37,14 +39,51 @@ func (h *host) restore() {
 			}
 		}
 		b := h.backup.clone()
-		h.disk, h.Defined, h.TPM = b.disk, b.defined, b.tpm
-		h.s.untraceable = maps.Clone(h.s.unwitnessed)
+		h.disk, h.Defined, h.TPM, h.diskReplaced = b.disk, b.defined, b.tpm, true
+		h.s.untraceable = map[string]int{}
+		for _, a := range h.s.unwitnessed {
+			if h.storedTPM(a.service) >= h.s.witnessed[a.service] {
+				h.s.untraceable[a.service] = a.tpm
+			}
+		}
 		h.s.forgetSettings(i11Restore, subject{})
 		for name, tpm := range h.s.acknowledgedTPM {
 			if h.s.exempt(i13Restore, subject{service: name, tpm: tpm}) {
 				h.s.acknowledgedTPM[name] = h.s.newestStoredTPM(name)
 			}
 		}
+	}
+}
+
+// checkRollback checks that the stamp's serial makes no node wait that has kept its disk, and that the epochs accept.
+func (s *Sim) checkRollback(p *process) {
+	m := p.core.Manager()
+	if m == nil || len(m.Stale.Awaited) == 0 || p.h.diskReplaced {
+		return
+	}
+	current := m.Roster.Of(p.h.ID) >= epochs.Lagging && !m.BehindDisk()
+	if current && m.Stale.DiskSerial > m.RevisionToStore().Serial {
+		s.fail("I15", "node %d waits for changes that it never had, although it has missed none", p.h.ID)
+	}
+}
+
+// acknowledgement is the moment at which a VM record was acknowledged.
+type acknowledgement struct {
+	service string
+	tpm     int
+	at      time.Duration
+}
+
+// stampDelay is the time within which a quorate cmand must tell qdiskd of an acknowledged record.
+const stampDelay = 2 * time.Second
+
+// noteWitnessed notes which records must have left a trace in a heartbeat that the host has written.
+func (h *host) noteWitnessed(began time.Duration) {
+	if h.proc == nil || !h.proc.hasQuorum() {
+		return
+	}
+	for s := h.s; len(s.unwitnessed) > 0 && s.unwitnessed[0].at+stampDelay <= began; s.unwitnessed = s.unwitnessed[1:] {
+		s.witnessed[s.unwitnessed[0].service] = s.unwitnessed[0].tpm
 	}
 }
 

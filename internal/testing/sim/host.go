@@ -20,6 +20,8 @@ type host struct {
 	s   *Sim
 	rng *rand.Rand
 
+	diskReplaced bool // its system disk has been wiped or restored
+
 	powered  bool
 	shutdown bool // it goes down when its cmand has ended
 	corosync bool
@@ -197,6 +199,7 @@ func (h *host) wipe(conf string) {
 	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.StoredClaim{}
 	h.disk.intent = local.SavedIntent{}
 	clear(h.disk.vmRecords)
+	h.diskReplaced = true
 	h.witness.paired = ""
 }
 

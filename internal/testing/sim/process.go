@@ -299,6 +299,7 @@ func (p *process) carryOut(effects []local.Effect) {
 			if s.Trace != nil {
 				s.trace(h.ID, "note: %s", e.Text)
 			}
+			s.checkRollback(p)
 		case local.Exit:
 			p.end(e.Err)
 			return

@@ -102,7 +102,8 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 		tpm := simhost.RecordedTPM(c.Record)
 		if !s.exempt(i13Acknowledged, subject{host: p.h, manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
 			if tpm > s.acknowledgedTPM[name] {
-				s.acknowledgedTPM[name], s.unwitnessed[name] = tpm, tpm
+				s.acknowledgedTPM[name] = tpm
+				s.unwitnessed = append(s.unwitnessed, acknowledgement{name, tpm, s.uptime()})
 			}
 		}
 	}

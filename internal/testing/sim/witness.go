@@ -160,7 +160,7 @@ func (h *host) beatWitness() bool {
 	}
 	if w.cycle.Wrote != nil {
 		w.file.Blocks[h.ID] = *w.cycle.Wrote
-		clear(s.unwitnessed)
+		h.noteWitnessed(w.cycle.Start)
 	}
 	w.cycle.End, w.cycle.Read = s.uptime(), *w.file
 	w.election.Complete(*w.cycle)

@@ -1,0 +1,28 @@
+package rgmanager
+
+// A change that all nodes store begins no epoch, so the epochs cannot reveal a node that is later restored from a
+// disk image. The quorum disk therefore also holds the Revision.Serial that the nodes have stored with their Intent.
+// A change of a VM record raises that serial too. It leaves state.Revision alone, so that no reply waits for the
+// additional write, and a node that fails before that write has missed nothing.
+
+// RevisionToStore returns the revision under which the members store the Intent.
+func (m *Manager) RevisionToStore() Revision {
+	return Revision{m.Revision.Epoch, max(m.Revision.Serial, m.RaisedSerial)}
+}
+
+// StoredSerial returns the serial that the quorum disk may demand of a node from now on, or 0.
+func (m *Manager) StoredSerial() Time {
+	if m.protocol < featureOldBackup {
+		return 0
+	}
+	return m.Tracker.StoredSerial(m.epochView())
+}
+
+func (m *Manager) nextSerial() Time { return max(m.RevisionToStore().Serial+1, m.Shown(m.Now)) }
+
+// raiseSerial makes the members of a quorum store at least that serial, if they have a quorum disk.
+func (m *Manager) raiseSerial(serial Time) {
+	if m.protocol >= featureOldBackup && m.WritesEpochStamp() {
+		m.RaisedSerial = max(m.RaisedSerial, serial)
+	}
+}
