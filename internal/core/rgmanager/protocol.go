@@ -41,6 +41,12 @@ func (m *Manager) speak(protocol int) {
 		m.forgetOtherTools()
 	}
 	m.downgradeAudits()
+	if m.protocol < featureRestoredOwner {
+		for name, r := range m.VMRecords {
+			r.HolderHad = 0
+			m.VMRecords[name] = r
+		}
+	}
 	if m.protocol < featureOldBackup {
 		m.Revision, m.RaisedSerial, m.Stale.DiskSerial = m.RevisionToStore(), 0, 0
 	}

@@ -66,7 +66,14 @@ func clearLater(v reflect.Value, version int) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		clearLater(v.Elem(), version)
-	case reflect.Slice, reflect.Map:
+	case reflect.Map:
+		for key, element := range v.Seq2() {
+			settable := reflect.New(element.Type()).Elem()
+			settable.Set(element)
+			clearLater(settable, version)
+			v.SetMapIndex(key, settable)
+		}
+	case reflect.Slice:
 		for _, element := range v.Seq2() {
 			clearLater(element, version)
 		}

@@ -133,7 +133,7 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 // the node where the VM last ran or was edited. The holder created the latest generation of the record, so a
 // holder that lacks this generation has been rolled back to older state. The holder's libvirt definition then
 // stops being authoritative. An owner may only have restarted before it stored the generation, unless `had` says
-// that it has stored it before.
+// that it has stored it before, or it has lost an earlier generation too.
 //
 // If no node has the generation, the holder's libvirt is the best source. That does not hold if the holder has
 // gone back to an older generation. The VM then waits until an administrator chooses a copy.
@@ -146,7 +146,8 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		r, holder := m.VMRecords[s.name], m.holder(s.name)
 		isNews := holder == ev.Node || r.Version != before[s.name]
 		lacksIt := m.node(holder).isMember() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
-		lostIt := holder == ev.Node && had[s.name] && m.protocol >= featureRestoredOwner
+		lostEarlier := r.Version.Holder == ev.Node && ev.Stored[s.name].Generation < r.HolderHad
+		lostIt := holder == ev.Node && (had[s.name] || lostEarlier) && m.protocol >= featureRestoredOwner
 		rolledBack := lacksIt && (s.Owner != holder || lostIt)
 		wentBack := lostIt && !ev.Stored[s.name].IsZero()
 		supersedes := len(r.Stored) > 0 || wentBack
@@ -155,6 +156,18 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 			s.DefinedOn = 0
 		}
 	}
+}
+
+// storedGeneration returns the latest generation of a VM record that a node is known to have stored, or 0.
+func (m *Manager) storedGeneration(name string, id cluster.NodeID) uint64 {
+	switch r := m.VMRecords[name]; {
+	case m.protocol < featureRestoredOwner:
+	case r.Stored.Has(id):
+		return r.Version.Generation
+	case r.Version.Holder == id:
+		return r.HolderHad
+	}
+	return 0
 }
 
 // renumber gives a VM record a new version without changing its content. Each node that has the content

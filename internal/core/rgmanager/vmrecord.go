@@ -22,6 +22,8 @@ type vmRecord struct {
 	// Renumbered is set when Manager.renumber gives the unchanged content a new version, which is announced
 	// without that content. It is cleared when a node has stored the new version.
 	Renumbered bool `json:",omitempty"`
+	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
+	HolderHad uint64 `json:",omitempty" since:"13"`
 }
 
 // recordKey is the public key of one cmand process.
@@ -181,7 +183,7 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	if work.Term == 0 && m.isWork(ev) {
 		work = branch{old, next.Term}
 	}
-	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work})
+	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work, HolderHad: m.storedGeneration(ev.Service, next.Holder)})
 	m.Services[ev.Service].DefinedOn = next.Holder
 	m.markWatched(ev.Service)
 	m.do(StoreRecords{Records: []RecordData{{ev.Service, next, ev.Sealed}}})
