@@ -49,7 +49,8 @@ func (c *command) hold(ctx context.Context, q options) int {
 	case err != nil:
 		return fail(1, err.Error())
 	}
-	answer, err := c.client.Hold(ctx, wire.Hold{Service: q.vm(), Seconds: seconds})
+	send := func() (wire.Answer, error) { return c.client.Hold(ctx, wire.Hold{Service: q.vm(), Seconds: seconds}) }
+	answer, err := c.acrossRestarts(ctx, send, func(cluster.Status) bool { return true }) // a second hold ends with the first
 	switch {
 	case err != nil:
 		return fail(explainError(err))

@@ -14,6 +14,7 @@ import (
 // restartingCmand drops the connection of the first action. node2 is drained, and maintenance mode is off.
 type restartingCmand struct {
 	rebootCmand
+	wire.ToolBackend
 	actions atomic.Int32
 }
 
@@ -28,6 +29,17 @@ func (f *restartingCmand) Act(context.Context, wire.Action) (wire.Answer, error)
 		panic(http.ErrAbortHandler)
 	}
 	return wire.Answer{}, nil
+}
+
+func (f *restartingCmand) Hold(ctx context.Context, _ wire.Hold, _ int) (wire.Answer, error) {
+	return f.Act(ctx, wire.Action{})
+}
+
+func TestWaitingHoldSurvivesARestart(t *testing.T) {
+	serve(t, new(restartingCmand))
+	if got := clusvcadm("--hold", "vm:web", "--", "/missing/backup"); got.exit != exitNotFound {
+		t.Errorf("got %+v, want an attempt to run the command", got)
+	}
 }
 
 func TestOnlyAStandingRequestIsRepeated(t *testing.T) {
