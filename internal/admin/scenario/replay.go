@@ -199,7 +199,7 @@ func (r *traceRun) reportSamples() {
 func (r *traceRun) serve(at int) {
 	demands := make(map[string]balance.Use, len(r.services))
 	for i, vm := range r.trace.VMs {
-		demands[r.services[i]] = balance.Use(vm.CPU[at/r.trace.Step]*float64(balance.CPU/100)) * balance.Use(vm.VCPUs)
+		demands[r.services[i]] = balance.Use(vm.CPU[at/r.trace.Step]*percentage(balance.CPU/100)) * balance.Use(vm.VCPUs)
 	}
 	for _, id := range r.up {
 		var demand balance.Use

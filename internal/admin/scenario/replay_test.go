@@ -22,7 +22,7 @@ func seededTrace(demand func(vm, minute int) int) *Trace {
 	for i := range 15 {
 		vm := TraceVM{Name: fmt.Sprintf(`<guest"%d>`, i), VCPUs: 4, Memory: 4 << 10, Node: t.Nodes[i%3].Name}
 		for minute := range 180 {
-			vm.CPU = append(vm.CPU, float64(demand(i, minute)))
+			vm.CPU = append(vm.CPU, percentage(demand(i, minute)))
 		}
 		t.VMs = append(t.VMs, vm)
 	}
@@ -117,7 +117,8 @@ func TestTraceErrors(t *testing.T) {
 		{`"b"`, `"a"`, `line 3: node "a": the name is used twice`},
 		{`"up": "a"`, `"up": "b"`, `line 5: event at 500 s: b is already`},
 		{`"down": "a"`, `"down": "c"`, `line 4: event at 400 s: unknown node "c"`},
-		{`500`, `5`, `line 5: event at 5 s: at_s is 5`},
+		{`500`, `5`, `line 5: event at 5 s: it follows an event at 400 s`},
+		{`98.5`, `null`, `line 6: VM "x": value 2 of cpu is not a number`},
 		{`"y"`, `"y z"`, `line 7: VM "y z": expected a name`},
 		{`50, 60`, `50`, `line 7: VM "y": cpu has 1 values`},
 		{`98.5`, `985`, `line 6: VM "x": value 2 of cpu is 985`},

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,11 +40,23 @@ type TraceNode struct {
 
 // TraceVM is a VM of a Trace. CPU has its demand for each step, in percent of its vCPUs.
 type TraceVM struct {
-	Name   string      `json:"name"`
-	VCPUs  int         `json:"vcpus"`
-	Memory cluster.MiB `json:"memory_mib"`
-	Node   string      `json:"node"`
-	CPU    []float64   `json:"cpu"`
+	Name   string       `json:"name"`
+	VCPUs  int          `json:"vcpus"`
+	Memory cluster.MiB  `json:"memory_mib"`
+	Node   string       `json:"node"`
+	CPU    []percentage `json:"cpu"`
+}
+
+// percentage is NaN for a value that is no number, so that a gap (null) does not count as idle time.
+type percentage float64
+
+func (d *percentage) UnmarshalJSON(text []byte) error {
+	percent, err := strconv.ParseFloat(string(text), 64)
+	if err != nil {
+		percent = math.NaN()
+	}
+	*d = percentage(percent)
+	return nil
 }
 
 // TraceEvent is the failure or the return of a node.
@@ -121,8 +134,10 @@ func (t *Trace) check() *traceError {
 	}
 	earliest := 0
 	for i, e := range t.Events {
-		name, err := e.Down+e.Up, within("at_s", e.At, earliest, maxTraceSeconds)
+		name, err := e.Down+e.Up, within("at_s", e.At, 0, maxTraceSeconds)
 		switch {
+		case i > 0 && e.At < earliest:
+			err = fmt.Errorf("it follows an event at %d s: expected the order of time", earliest)
 		case (e.Down == "") == (e.Up == ""):
 			err = errors.New("expected either down or up")
 		case t.nodeID(name) == 0:
@@ -145,7 +160,10 @@ func (t *Trace) checkVM(vm TraceVM) error {
 	if first := t.VMs[0]; len(vm.CPU) != len(first.CPU) {
 		return fmt.Errorf("cpu has %d values, but that of %s has %d", len(vm.CPU), first.Name, len(first.CPU))
 	}
-	if i := slices.IndexFunc(vm.CPU, func(percent float64) bool { return percent < 0 || percent > 100 }); i >= 0 {
+	if i := slices.IndexFunc(vm.CPU, func(d percentage) bool { return math.IsNaN(float64(d)) }); i >= 0 {
+		return fmt.Errorf("value %d of cpu is not a number", i+1)
+	}
+	if i := slices.IndexFunc(vm.CPU, func(percent percentage) bool { return percent < 0 || percent > 100 }); i >= 0 {
 		return fmt.Errorf("value %d of cpu is %v: expected 0 to 100", i+1, vm.CPU[i])
 	}
 	return cmp.Or(within("vcpus", vm.VCPUs, 1, maxTraceCPUs), within("memory_mib", vm.Memory, 1, maxTraceMemory),
