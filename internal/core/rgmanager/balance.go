@@ -230,7 +230,7 @@ func (m *Manager) whyNotBalanced(s *service, p pin) reason.Reason {
 		return reason.New(whyOptedOut)
 	case pinRests:
 		return reason.New(whyRests)
-	case pinCannotMigrate, pinMigrationPauses, pinArrivesPaused:
+	case pinCannotMigrate, pinMigrationPauses:
 		return reason.New(whyNotLive)
 	case pinFrozen, pinStorageHangs, pinGuestBusy:
 		return m.whyStays(s, p)

@@ -48,7 +48,6 @@ const (
 	pinOwnerUnreported
 	pinOwnerLacksLibvirt
 	pinGuestBusy
-	pinArrivesPaused
 	pinOptedOut
 	pinRests
 	pinUnsettled
@@ -73,7 +72,7 @@ var pins = [...][]pin{
 	forRebalance:      {pinBusy, pinNotStarted, pinFrozen, pinUnlocated, pinStorageHangs, pinRemoved, pinCannotMigrate, pinMigrationPauses, pinGuestBusy},
 	forRebootStop:     {pinBusy, pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinGuestBusy},
 	forDependencyStop: {pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinOwnerUnreported},
-	forBalance: {pinBusy, pinNotStarted, pinRemoved, pinCannotMigrate, pinOptedOut, pinMigrationPauses, pinArrivesPaused, pinFrozen,
+	forBalance: {pinBusy, pinNotStarted, pinRemoved, pinCannotMigrate, pinOptedOut, pinMigrationPauses, pinFrozen,
 		pinUnlocated, pinStorageHangs, pinGuestBusy, pinOwnerLacksLibvirt, pinRests, pinUnsettled},
 }
 
@@ -112,7 +111,7 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 	case pinCannotMigrate:
 		return !s.migratory()
 	case pinMigrationPauses:
-		return s.migratory() && s.conf.VM.Migrate == "pause"
+		return s.migratory() && (s.conf.VM.Migrate == "pause" || s.conf.VM.ArrivesPaused() && m.protocol >= featureBalance)
 	case pinSparedGuest:
 		return !m.sparesGuest(s).IsZero()
 	case pinDependencyLost:
@@ -133,8 +132,6 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 		return s.Busy != ""
 	case pinOwnerLacksLibvirt:
 		return m.awaitsLibvirt(s, s.Owner)
-	case pinArrivesPaused:
-		return s.migratory() && s.conf.VM.ArrivesPaused()
 	case pinOptedOut:
 		return s.migratory() && s.conf.VM.NoBalance
 	case pinRests:

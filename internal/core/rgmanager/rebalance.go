@@ -83,6 +83,10 @@ func (m *Manager) rebalanceMove() (*service, *job) {
 	case s == nil:
 	case s.Job != nil:
 		return nil, nil
+	case !m.Quorate && m.protocol >= featureUnknownResult:
+		result, why := m.interruptedResult()
+		m.endRebalance(result, why.String())
+		return nil, nil
 	case s.Owner == r.Target:
 		r.Moved++
 		delete(r.Failed, s.name)
