@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -90,10 +91,18 @@ virsh snapshot-create-as web --disk-only --atomic --no-metadata --diskspec hda,f
 clusvcadm --sync vm:web
 clusvcadm --drain `+node+` >/dev/null 2>&1 &
 until clustat --json | grep -q pending_move; do sleep 0.1; done
+sleep 1 # the guest writes to the overlay
 virsh blockcommit web hda --active --pivot --wait
 clusvcadm --sync vm:web
 rm `+overlay)
 	p.wantOnlyOn(t, "web", p.host2, 1)
+	// The share has logged only the writes to the overlay, which are no complete history.
+	for _, a := range p.guests[0].arrivals(t) {
+		if a.host != p.host1.Name || a.boot != 1 {
+			t.Errorf("the overlay has the write %+v; want only those of the held guest", a)
+		}
+	}
+	must(t, os.Truncate(p.share.dir+"/writes", 0))
 	run(t, p.host1, "clusvcadm", "--undrain", node)
 }
 
