@@ -53,14 +53,13 @@ func (t *Tracker) provenCurrent(v View, latest uint64) bool {
 	// If the corosync membership is the same as in the last quorum, only an online node whose cmand has not
 	// joined could have newer state.
 	sameRing := t.QuorateIn == v.Ring && !v.any(func(n Node) bool { return n.Online && !n.Member })
-	hasState := func(n Node) bool {
-		stillRunsVMs := sameRing && t.Roster.Of(n.ID) == Lagging
-		return n.Member && (t.Roster.Of(n.ID) == Complete || stillRunsVMs)
-	}
+	stillRunsVMs := func(n Node) bool { return n.Member && sameRing && t.Roster.Of(n.ID) == Lagging }
+	hasState := func(n Node) bool { return n.Member && t.Roster.Of(n.ID) == Complete || stillRunsVMs(n) }
 	wereInLast := v.any(hasState) && latest <= t.Latest()
 	switch {
 	case t.Stale.DiskRead:
-		return t.Stale.DiskEpoch == 0 || wereInLast && !t.BehindDisk() && !t.RolledBack(v)
+		restored := t.RolledBack(v) && !v.any(stillRunsVMs) // a lagging node may never have stored the serial
+		return t.Stale.DiskEpoch == 0 || wereInLast && !t.BehindDisk() && !restored
 	case v.Conf.QuorumDisk != nil && !v.Manual:
 		return false
 	}
