@@ -24,7 +24,7 @@ const (
 	hostKernelDir  = cacheDir + "/host" // built by deps/host-kernel.sh
 
 	// qemuCapabilities caches what libvirtd learns by probing QEMU, which is slow.
-	qemuCapabilities = hostKernelDir + "/libvirt"
+	qemuCapabilities = cacheDir + "/host-libvirt"
 )
 
 // hostKernelOptions disable what is slow under emulation, and the checks that a starved

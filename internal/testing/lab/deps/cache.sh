@@ -8,7 +8,7 @@ cache_strays() {
 		case ${entry##*/} in
 		'*' | lock | apt.log | kernel.deb | host-kernel.deb | guest | host) ;; # deps.sh
 		bookworm | trixie) ;;                                                 # images.sh
-		libvirt) ;;                                                           # libvirtd's cache of QEMU's capabilities
+		libvirt | host-libvirt) ;;                                            # libvirtd's caches of QEMU's capabilities
 		*) [ "$entry" = "${tmp:-}" ] || echo "$entry" ;;
 		esac
 	done
