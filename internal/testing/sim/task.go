@@ -29,7 +29,7 @@ func (s *Sim) limited(p *process) {
 	if s.exempt(i12Limits, subject{}) {
 		return
 	}
-	type load struct{ starts, stops, migrations int }
+	type load struct{ starts, stops, halfMigrations int }
 	loads, limits := map[cluster.NodeID]load{}, p.core.Conf().Limits
 	for _, h := range s.hosts {
 		if h.proc == nil || h.proc.ring != p.ring {
@@ -48,16 +48,20 @@ func (s *Sim) limited(p *process) {
 					l.stops++
 				}
 			case rgmanager.Migrate:
-				l.migrations++
+				halves := 2
+				if vm := p.core.Manager().Services[a.Service]; vm != nil && !limits.MigrationsSet && vm.Demand.Memory > 0 && vm.Demand.Memory <= 1024 {
+					halves = 1 // see max_migrations in cluster.conf(5)
+				}
+				l.halfMigrations += halves
 				to := loads[a.To]
-				to.migrations++
+				to.halfMigrations += halves
 				loads[a.To] = to
 			}
 			loads[h.ID] = l
 		}
 	}
 	for id, l := range loads {
-		if l.starts > limits.Starts || l.stops > limits.Stops+limits.Starts || l.migrations > limits.Migrations {
+		if l.starts > limits.Starts || l.stops > limits.Stops+limits.Starts || l.halfMigrations/2 > limits.Migrations {
 			s.fail("I12", "node %d has too much to do at a time: %+v", id, l)
 		}
 	}
