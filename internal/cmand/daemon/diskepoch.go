@@ -18,6 +18,8 @@ type EpochStore interface {
 	StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) error
 	// RaiseSerial has a later disk heartbeat raise the stamp's serial. It does not block.
 	RaiseSerial(serial int64)
+	// SetQuorateIn tells the disk the result of local.Core.QuorateIn. It does not block.
+	SetQuorateIn(ring uint64)
 }
 
 // epochTimeout bounds one call of an EpochStore.

@@ -31,6 +31,9 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 				if m != nil && m.Quorate && d.o.SetRank != nil {
 					d.o.SetRank(m.SplitRank(d.self))
 				}
+				if d.o.EpochStore != nil {
+					d.o.EpochStore.SetQuorateIn(d.core.QuorateIn())
+				}
 				if m != nil && d.o.EpochStore != nil {
 					d.o.EpochStore.RaiseSerial(m.StoredSerial())
 				}

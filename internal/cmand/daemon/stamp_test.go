@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,8 @@ import (
 
 // quorumDisk is a daemon.EpochStore that can fail. Like qdiskd, it repeats a failed write.
 type quorumDisk struct {
+	quorateIn atomic.Uint64 // as the latest node has reported it
+
 	mu             sync.Mutex
 	stamp, pending cluster.EpochStamp
 	failing        bool
@@ -51,6 +54,8 @@ func (d *quorumDisk) fail(failing bool) {
 	defer d.mu.Unlock()
 	d.failing = failing
 }
+
+func (d *quorumDisk) SetQuorateIn(ring uint64) { d.quorateIn.Store(ring) }
 
 // diskPair is two nodes with a quorum disk. vm:a runs on node 1.
 type diskPair struct {
@@ -91,6 +96,16 @@ func (c diskPair) cutPower(ids ...cluster.NodeID) {
 		c.PowerOff(id)
 	}
 	c.Pass(30 * time.Second)
+}
+
+func TestDiskLearnsTheQuorateRing(t *testing.T) {
+	withDiskPair(t, cluster.EpochStamp{}, func(t *testing.T, c diskPair) {
+		before := c.quorumDisk.quorateIn.Load()
+		c.cutPower(2)
+		if after := c.quorumDisk.quorateIn.Load(); before == 0 || after <= before {
+			t.Errorf("ring %d before the split, and %d after it", before, after)
+		}
+	})
 }
 
 // After the events of each case, both nodes are off and node 2 starts alone.

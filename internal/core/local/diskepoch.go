@@ -27,6 +27,14 @@ func (c *Core) requestDiskEpoch() {
 	}
 }
 
+// QuorateIn returns the sequence number of the ring in which this node's manager has quorum, or 0.
+func (c *Core) QuorateIn() uint64 {
+	if m := c.replica.Manager(); m != nil && m.Quorate {
+		return m.Ring.Seq
+	}
+	return 0
+}
+
 // reportStoreFailure multicasts that this node could not store a VM record or the administrators' settings
 // (rgmanager.Intent). The node must then not form a cluster by itself, because its stored state is incomplete.
 func (c *Core) reportStoreFailure() {

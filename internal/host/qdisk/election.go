@@ -102,6 +102,7 @@ type Election struct {
 
 	ahead      Set           // nodes that have begun a newer epoch (a new quorum) in a ring without this node
 	yieldUntil time.Duration // this node makes no claim before this time
+	quorateIn  uint64        // see SetQuorateIn
 }
 
 // NewElection returns the state of a node that has not read the disk yet.
@@ -157,11 +158,21 @@ func (e *Election) Withdraw(reason string) {
 	e.claim, e.published, e.holding, e.master, e.reason = false, false, false, false, reason
 }
 
-// yield withdraws and makes no new claim for one token timeout. That is long enough for cmand to see the
-// loss of quorum, and for another partition to claim the votes.
+// yield withdraws and makes no new claim for one token timeout. That is long enough for another partition to
+// claim the votes.
 func (e *Election) yield(now time.Duration, reason string) {
 	e.Withdraw(reason)
 	e.ahead, e.yieldUntil = 0, now+e.set.SyncTimeout
+}
+
+// SetQuorateIn records the sequence number of the ring in which cmand has quorum, or 0 if it has none.
+func (e *Election) SetQuorateIn(ring uint64) { e.quorateIn = ring }
+
+// defeatUnseen reports whether this node has lost a split, and cmand still has its quorum from before that split.
+// A vote could then hide the loss from cmand, which compares the epochs only when it forms a new quorum.
+func (e *Election) defeatUnseen() bool {
+	lost := e.decision != nil && !e.decision.Won
+	return lost && e.quorateIn != 0 && e.quorateIn < e.decision.Ring
 }
 
 // Outdated records that this node's cluster state is outdated and that cmand is waiting for a node with
@@ -289,7 +300,7 @@ func (e *Election) contend(now time.Duration) {
 		return
 	}
 	rivals := e.rivals(now)
-	e.holding = rivals|gone == 0
+	e.holding = rivals|gone == 0 && !e.defeatUnseen()
 	for _, id := range rivals.IDs() {
 		p := &e.peers[id]
 		if p.corrupt || p.Ring.Members.Has(e.set.Local) {

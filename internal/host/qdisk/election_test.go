@@ -464,6 +464,29 @@ func TestMissedEpoch(t *testing.T) {
 	}
 }
 
+// However late corosync installs the ring of a lost split, cmand sees that ring without the vote.
+func TestDefeatReachesCmand(t *testing.T) {
+	for name, keepsQuorum := range map[string]bool{"quorum is lost": false, "quorum needs no disk": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 2, nil)
+			n := w.node(1)
+			n.SetQuorateIn(n.ring.Seq)
+			n.Withdraw("the lease has expired")
+			w.node(2).frozen = true
+			w.ring(1)
+			if w.run(20 * token); w.voters().Has(1) || !strings.Contains(n.problem(), "cmand has not seen") {
+				t.Errorf("before cmand has seen the split, nodes %v vote: %q", w.voters().IDs(), n.problem())
+			}
+			if n.SetQuorateIn(0); keepsQuorum {
+				n.SetQuorateIn(n.ring.Seq)
+			}
+			if w.run(token); !w.voters().Has(1) {
+				t.Errorf("node 1 does not vote again: %q", n.problem())
+			}
+		})
+	}
+}
+
 // A node that waits for newer state gives the votes back when the current node's disk returns.
 func TestOutdatedNodeYields(t *testing.T) {
 	w := newWorld(t, 2, nil)

@@ -45,6 +45,8 @@ func (e *Election) problem() string {
 	switch {
 	case e.holding:
 		return ""
+	case e.claim && e.defeatUnseen():
+		return "cmand has not seen the last split yet; check that it is running"
 	case e.claim:
 		return "the disk has not confirmed this partition's claim"
 	}

@@ -230,6 +230,7 @@ func (l *loop) scored(r heuristicResult) {
 
 func (l *loop) handle(r request) {
 	l.election.RaiseEpochStamp(r.EpochStamp)
+	l.election.SetQuorateIn(r.QuorateIn)
 	if r.Outdated {
 		l.election.Outdated(l.now())
 	}

@@ -23,6 +23,8 @@ type request struct {
 	cluster.EpochStamp      // stamp to store on the disk
 	// Outdated is set while cmand waits for a node with newer cluster state.
 	Outdated bool `json:",omitempty"`
+	// QuorateIn is the sequence number of the ring in which cmand has quorum, or 0.
+	QuorateIn uint64 `json:",omitempty"`
 	// Rank is nil while cmand does not know it, as after a restart.
 	Rank *cluster.SplitRank `json:",omitempty"`
 	// Off is a claim from an earlier reply whose node is powered off.

@@ -40,6 +40,7 @@ type Supervisor struct {
 
 	serial        atomic.Int64
 	outdated      atomic.Bool
+	quorateIn     atomic.Uint64
 	rank          atomic.Value // cluster.SplitRank
 	off           atomic.Value // qdisk.SilentClaim
 	checkingPower atomic.Bool
@@ -134,7 +135,7 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
-		r := request{Sync: sync, Outdated: s.outdated.Load()}
+		r := request{Sync: sync, Outdated: s.outdated.Load(), QuorateIn: s.quorateIn.Load()}
 		r.EpochStamp, _ = s.epochStamp.Load().(cluster.EpochStamp)
 		r.Serial = s.serial.Load()
 		r.Off, _ = s.off.Load().(qdisk.SilentClaim)
@@ -194,6 +195,10 @@ func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) e
 
 // RaiseSerial raises the stamp's serial. The next request passes it on to the process. Calls must not be concurrent.
 func (s *Supervisor) RaiseSerial(serial int64) { s.serial.Store(max(s.serial.Load(), serial)) }
+
+// SetQuorateIn records the sequence number of the ring in which cmand has quorum, or 0. The next request passes it
+// on to the process.
+func (s *Supervisor) SetQuorateIn(ring uint64) { s.quorateIn.Store(ring) }
 
 // SetOutdated records whether cmand is waiting for a node with newer cluster state. The next request
 // passes that on to the process.

@@ -179,6 +179,13 @@ func (h *host) RaiseSerial(serial int64) {
 	}
 }
 
+// SetQuorateIn implements daemon.EpochStore.
+func (h *host) SetQuorateIn(ring uint64) {
+	if e := h.witness.election; e != nil {
+		e.SetQuorateIn(ring)
+	}
+}
+
 // isOutdated reports whether cmand has stopped this node's client of the arbiter.
 func (h *host) isOutdated() bool {
 	return h.listed.conf.Arbiter != nil && h.proc != nil && h.proc.core.Manager() != nil && h.proc.core.Manager().Outdated()

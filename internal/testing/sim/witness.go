@@ -118,6 +118,7 @@ func (h *host) runQdiskd() {
 		} else if m.Quorate {
 			w.rank = m.SplitRank(h.ID)
 		}
+		h.SetQuorateIn(p.core.QuorateIn())
 		h.askPower()
 	}
 	h.castVote()
