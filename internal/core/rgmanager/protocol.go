@@ -19,6 +19,7 @@ const (
 	featureUnknownResult = 13 // a loss of quorum does not refuse the requests that were accepted
 	featureLiveReturn    = 13 // only a VM that can migrate returns after a shutdown that met its restart
 	featureStopOwed      = 13 // a new quorum completes a disable whose node was lost
+	featureOwnersRecord  = 13 // a second copy of a VM that is stopped last does not replace the record
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 

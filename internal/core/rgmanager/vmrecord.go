@@ -100,10 +100,12 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	// An edit would replace the holder, whose state may be newer.
 	editable := (len(s.MayRun) == 0 || !seenRunning && allReachable) && !m.holderMissing(name)
 	unwatched := m.awaitedHolder(name) != 0
+	// The last of several copies is not the VM unless the cluster adopts it, which clears the alarm.
+	duplicated := len(s.DuplicateOn) > 1 && m.protocol >= featureOwnersRecord
 	return cluster.RecordRole{
 		Version:   version,
 		Holder:    m.holder(name) == id,
-		SoleOwner: slices.Equal(s.MayRun, cluster.NodeIDs{id}),
+		SoleOwner: slices.Equal(s.MayRun, cluster.NodeIDs{id}) && !duplicated,
 		Editable:  editable,
 		Quiet:     s.Job == nil && !s.MayRun.Has(id) && !s.Frozen && !unwatched,
 		Unwatched: unwatched,
