@@ -27,8 +27,19 @@ func (m *Manager) diskEpochRead(ev DiskEpoch) {
 	if m.protocol >= featureOldBackup {
 		stamp.Serial = ev.Serial
 	}
+	if m.allBehindDisk(ev) {
+		m.warnStale("the quorum disk shows a later epoch than any node has, as after a restore; check that the VMs use their newest disks")
+	}
 	m.Tracker.DiskRead(m.quorumView(), ev.Ring, stamp)
 	m.raiseSerial(stamp.Serial) // a quorum that continues from older state is current from now on
+}
+
+// allBehindDisk reports whether a quorum of all nodes has read an epoch that none of them has. No node is left to
+// wait for.
+func (m *Manager) allBehindDisk(ev DiskEpoch) bool {
+	complete := m.Quorate && len(m.nodesWhere((*node).isMember)) == len(m.nodeIDs())
+	awaited := ev.Ring == m.Ring && m.AwaitsDiskEpoch()
+	return complete && awaited && ev.Epoch > m.Latest() && m.protocol >= featureOldBackup
 }
 
 // AwaitsDiskEpoch reports whether the quorum disk must be read. That is the case if a quorum can form only
