@@ -26,6 +26,14 @@ func RecordedTPM(r vmrecord.Record) int {
 	return n
 }
 
+// RecordedImage returns the image on which a VM starts with a record.
+func RecordedImage(service string, r vmrecord.Record) string {
+	if len(r.Disks) == 0 {
+		return image(service)
+	}
+	return r.Disks[0].Source
+}
+
 // ReadState implements vmrecord.Host.
 func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, err error) {
 	name := svc.FullName()

@@ -56,6 +56,7 @@ const (
 	i18Predicted        check = "I18: a request or a crash of a node"
 	i18Protection       check = "I18: a started service on a node whose failure is predicted"
 	i18Outcome          check = "I18: a predicted failover"
+	i19Restore          check = "I19: a recorded image when a backup is restored"
 	i21OneNode          check = "I21: a reboot by plan, against each other node"
 	i21Guest            check = "I21: a VM on a node that is told to reboot"
 	ruleRegistered      check = "unfence: a start with fabric fencing"
@@ -102,6 +103,7 @@ type subject struct {
 	view          *rgmanager.View
 	holder        cluster.NodeID // of a VM record
 	tpm           int            // in that record
+	write         int            // the latest one on the image in that record
 	bound         int64          // the check's deadline, in milliseconds
 }
 

@@ -294,6 +294,14 @@ var exemptions = []exemption{
 			return idle && s.recent(s.quorumDevice.strayAt) && slices.Contains(s.set.fencing, "watchdog")
 		},
 	}, {
+		name: "paused-with-failing-probe", from: []check{ruleCause},
+		reason: "An I/O error has paused the guest, and the probe hides the repair. A trial resume could hang QEMU, so fault_timeout applies.",
+		ends:   "when the probe works, or the guest is resumed",
+		applies: func(s *Sim, c subject) bool {
+			paused := c.run.Health.Fault == cluster.FaultIO
+			return paused && c.host.Broken(c.service, "probe") && strings.Contains(s.set.limits, "fault_timeout")
+		},
+	}, {
 		name: "isolated-service", from: []check{ruleCause},
 		reason: "corosync delivers nothing, so a node that may be isolated stops its <service> by force. Its VMs keep running.",
 		ends:   "when the node's ring has formed again",
@@ -403,6 +411,11 @@ var exemptions = []exemption{
 		reason:  "A restored backup overwrote the last copy of the record.",
 		ends:    "when the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
+	}, {
+		name: "image-name-overwritten", from: []check{i19Restore},
+		reason:  "A restored backup overwrote the last record that named a moved disk.",
+		ends:    "at the guest's next write",
+		applies: func(s *Sim, c subject) bool { return s.recordedWrites()[c.service] < c.write },
 	},
 
 	// I16 to I18, and drains.

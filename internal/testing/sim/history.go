@@ -38,7 +38,7 @@ func (h *host) restore() {
 				h.s.overwritten[c.Version.Hash] = true
 			}
 		}
-		b := h.backup.clone()
+		b, recorded := h.backup.clone(), h.s.recordedWrites()
 		h.disk, h.Defined, h.TPM, h.diskReplaced = b.disk, b.defined, b.tpm, true
 		h.s.untraceable = map[string]int{}
 		for _, a := range h.s.unwitnessed {
@@ -47,10 +47,34 @@ func (h *host) restore() {
 			}
 		}
 		h.s.forgetSettings(i11Restore, subject{})
+		h.s.forgetImages(recorded)
 		for name, tpm := range h.s.acknowledgedTPM {
 			if h.s.exempt(i13Restore, subject{service: name, tpm: tpm}) {
 				h.s.acknowledgedTPM[name] = h.s.newestStoredTPM(name)
 			}
+		}
+	}
+}
+
+// recordedWrites returns, by VM, the latest write on an image that a remaining host has in its records.
+func (s *Sim) recordedWrites() map[string]int {
+	writes := map[string]int{}
+	for _, h := range s.hosts {
+		for name := range h.disk.vmRecords {
+			if c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current); err == nil && !h.gone {
+				writes[name] = max(writes[name], s.world.Content[simhost.RecordedImage(name, c.Record)])
+			}
+		}
+	}
+	return writes
+}
+
+// forgetImages forgets the writes to the images that no record names since a restore. `before` is the result of
+// recordedWrites before that restore.
+func (s *Sim) forgetImages(before map[string]int) {
+	for name, write := range before {
+		if s.exempt(i19Restore, subject{service: name, write: write}) {
+			s.world.Written[name] = s.recordedWrites()[name]
 		}
 	}
 }

@@ -49,7 +49,8 @@ func (s *Sim) limited(p *process) {
 				}
 			case rgmanager.Migrate:
 				halves := 2
-				if vm := p.core.Manager().Services[a.Service]; vm != nil && !limits.MigrationsSet && vm.Demand.Memory > 0 && vm.Demand.Memory <= 1024 {
+				vm := p.core.Manager().Services[a.Service]
+				if small := vm != nil && vm.Demand.Memory > 0 && vm.Demand.Memory <= 1024; small && !limits.MigrationsSet {
 					halves = 1 // see max_migrations in cluster.conf(5)
 				}
 				l.halfMigrations += halves
