@@ -128,7 +128,7 @@ func (n *node) run(ctx context.Context) error {
 		// As after a second signal, corosync and the watchdog process keep running.
 		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err)
 	}
-	n.leaveGuard(left)
+	n.leaveGuard(left && !n.daemon.NeedsWatchdog())
 	n.log.Info("Disconnecting from CMAN")
 	if derr := n.disconnect(); derr != nil {
 		n.log.Error("cannot leave the cluster cleanly", "err", derr)

@@ -344,6 +344,9 @@ func (d *Daemon) StandIn() (s local.StandIn, config string, ok bool) {
 	return s, d.core.Text(), ok
 }
 
+// NeedsWatchdog is local.Core.NeedsWatchdog. Call it only after Run has returned local.ErrLeft.
+func (d *Daemon) NeedsWatchdog() bool { return d.core.NeedsWatchdog() }
+
 // Run runs the daemon until ctx is canceled, the daemon has left (local.ErrLeft) or restarts (local.ErrRestart),
 // leaving has timed out (local.ErrOverdue), or a fatal error occurs, such as the loss of corosync. After a fatal error outside
 // maintenance mode, Run stops this node's services before returning, because other nodes will take them

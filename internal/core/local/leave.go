@@ -147,6 +147,16 @@ func (c *Core) depart() {
 	}
 }
 
+// NeedsWatchdog reports whether the watchdog process must still end what runs on this node after ErrLeft. No quorum
+// has then seen the departure, so the other nodes may rely on that process. A stop may have failed or been refused.
+func (c *Core) NeedsWatchdog() bool {
+	joined := c.replica.Manager() != nil
+	unseen := !joined || !c.lostAt.IsZero()
+	restarted := !c.self.Left && c.self.Intent.BootID == c.self.BootID
+	ranServices := joined && c.hadQuorum || restarted
+	return unseen && ranServices && !c.Disarmed()
+}
+
 // occupants counts the services that keep this node from leaving. These are the services that it owns, that
 // may run on it (as at the end of a migration), or that have a task on it.
 func (c *Core) occupants() int {

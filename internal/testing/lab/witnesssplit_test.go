@@ -2,6 +2,7 @@ package lab
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -103,4 +104,26 @@ func TestWitnessSplits(t *testing.T) {
 			p.partition(t)
 		})
 	})
+}
+
+// The loser of a split stops cmand while its guest runs. The winner relies on the loser's watchdog process.
+func TestWitnessLoserLeaves(t *testing.T) {
+	prereq.Long(t)
+	p := newWitnessPair(t, "vm1")
+	p.form(t)
+	loser := p.awaitWhole(t)
+	p.place(t, loser, p.guests...)
+	p.wins(t, p.peer(loser), "", func() {
+		setBMCs(t, false, p.Hosts...)
+		must(t, loser.Cut(t.Context(), Cluster))
+		loser.Signal(syscall.SIGKILL, Named("cmand")) // its successor does not stop the guest at once
+		awaitOutputWithin(t, time.Minute, loser, "Activity blocked", "sh", "-c", "corosync-quorumtool; true")
+		must(t, loser.Start(t.Context(), "cmand"))
+		p.await(t, loser, "has no quorum", func(st pairStatus) bool { return !st.Quorate })
+		loser.Signal(syscall.SIGTERM, Named("cmand"))
+		awaitOutputWithin(t, 30*time.Second, loser, "the watchdog stays armed", "cat", "/var/log/cmand.log")
+	})
+	if boots := p.guests[0].checkHistory(t); boots != 2 {
+		t.Errorf("the guest has booted %d times; want 2", boots)
+	}
 }

@@ -133,9 +133,9 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "left-in-order", from: []check{i3Killed},
-		reason:  "A node that leaves in order keeps its frozen and unmanaged guests, and stops its watchdog process.",
+		reason:  "A node that leaves a quorum in order keeps its frozen and unmanaged guests, and stops its watchdog process.",
 		ends:    "when its cmand starts again",
-		applies: func(_ *Sim, c subject) bool { return c.host.hasLeft() },
+		applies: func(_ *Sim, c subject) bool { return c.host.unguarded() },
 	}, {
 		name: "hung-software-watchdog", from: []check{i3Killed},
 		reason:  "The node has no watchdog device, and the process that replaces it hangs.",

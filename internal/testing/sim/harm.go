@@ -114,7 +114,7 @@ func (s *Sim) noteFaults(h *host) {
 	minority := !absent && s.set.expected > 0 && !h.listed.conf.HasNodeMajority(h.ring.ids())
 	lacksQuorum := absent || !p.quorate || minority
 	impaired := h.hangs > s.now || h.cut || h.Muted() || h.slow > 0 || h.outlastedLoneLease()
-	fault := impaired || lacksQuorum && !h.hasLeft()
+	fault := impaired || lacksQuorum && !h.unguarded()
 	for _, o := range s.hosts {
 		met := meeting{o.ID, h.ID, o.Boots}
 		if o.ring != nil && o.ring == h.ring {

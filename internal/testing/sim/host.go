@@ -50,6 +50,7 @@ type host struct {
 	registered bool     // with its storage
 	disarmed   bool     // by maintenance mode, since its boot
 	switchedAt int64    // when disarmed last changed
+	keptGuard  bool     // the latest cmand that ended has left the watchdog process running
 	unfenced   bool     // since its boot, as it remembers
 	deceived   bool     // an agent said so, and it is not
 	cut        bool     // from its storage: what runs here cannot write
@@ -92,8 +93,11 @@ func (h *host) boot() {
 	}
 }
 
-// hasLeft reports whether the host's cmand has left in order, which stops the watchdog process.
+// hasLeft reports whether the host's cmand has left in order.
 func (h *host) hasLeft() bool { return h.proc == nil && h.disk.record.Clean }
+
+// unguarded reports whether the host's cmand has stopped the watchdog process when it left.
+func (h *host) unguarded() bool { return h.hasLeft() && !h.keptGuard }
 
 // guard is the watchdog of a host: what runs on it is killed when that is not
 // fed for half the time that cluster.conf gives, and the host is reset when it
@@ -110,7 +114,7 @@ func (h *host) guard(boot int) {
 			late = s.now
 		}
 	}
-	if p := h.proc; h.disarmed || h.hasLeft() || p != nil && p.stalledUntil <= s.now && p.core.Feeds(s.time()) || h.standInFeeds() {
+	if p := h.proc; h.disarmed || h.unguarded() || p != nil && p.stalledUntil <= s.now && p.core.Feeds(s.time()) || h.standInFeeds() {
 		h.fed = s.now
 	}
 	limit := s.settings(h.disk.conf).conf.InquorateTimeout.Milliseconds()
@@ -158,7 +162,7 @@ func (h *host) off() {
 		h.s.checkDestroyed(h, name, "its node loses power")
 	}
 	h.powered, h.shutdown, h.stuckUntil, h.hangs = false, false, 0, 0
-	h.disarmed = false
+	h.disarmed, h.keptGuard = false, false
 	h.registered, h.unfenced, h.deceived, h.cut, h.cutBy, h.lied, h.apart = false, false, false, false, nil, nil, false
 	h.PowerOff()
 	h.toolUser = toolUser{}

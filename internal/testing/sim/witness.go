@@ -271,7 +271,7 @@ func (h *host) enforceLeases() {
 	}
 	lapsed := s.uptime() - max(l.witness, l.ring)
 	switch {
-	case !h.dog || h.disarmed || h.hasLeft():
+	case !h.dog || h.disarmed || h.unguarded():
 		l.guard = qdisk.Guard{}
 	case lapsed < 0:
 		l.guard = qdisk.Guard{RingLease: c.QuorumDisk.RingLease, DeviceTimeout: c.WatchdogTimeout}
