@@ -90,10 +90,11 @@ func WhichImage(service string) string {
 }
 
 // RecordDurable reports whether all members have stored the newest record of a VM, and no later quorum can miss it.
-// A two_node pair that does not wait for newer state gives only the first guarantee.
+// A two_node pair that does not wait for newer state gives only the first guarantee. Its lost peer has a quorum of
+// its own until it is fenced.
 func (m *Manager) RecordDurable(name string) bool {
 	status := m.RecordStatus(name)
-	return m.Quorate && status != nil && status.Current() && m.EpochStampDurable()
+	return m.Quorate && status != nil && status.Current() && m.EpochStampDurable() && !m.contested()
 }
 
 // DiskSwitchObstacle returns why a guest must not be paused for the switch to a new image, or "". The pause lasts

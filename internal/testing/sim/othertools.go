@@ -54,7 +54,7 @@ func NewOtherTools(seed uint64) *Schedule {
 // promisesCalm reports whether a command of the schedule promises that nothing else happens.
 func (p *Schedule) promisesCalm() bool {
 	return slices.ContainsFunc(p.Commands, func(c Command) bool {
-		return slices.Contains([]string{"spared", "runs", "planned", "rebooted"}, c.Verb)
+		return slices.Contains([]string{"spared", "runs", "planned", "rebooted", "split"}, c.Verb)
 	})
 }
 
@@ -210,6 +210,16 @@ func (s *Sim) checkImageAtStart(h *host, name string, r *simhost.Run) {
 	has, last := s.world.Content[h.ImageOf(name)], s.world.Written[name]
 	if has < last && s.violated(i13Start, subject{host: h, service: name, run: r}, true) {
 		s.fail("I19", "%s starts on node %d on %s, which has write %d of %d", name, h.ID, h.ImageOf(name), has, last)
+	}
+}
+
+// forgetLostImage forgets the writes to an image whose name was lost with its record, under an exemption from I13.
+func (s *Sim) forgetLostImage(h *host, name string) {
+	if len(s.runsOn(name)) > 0 {
+		return
+	}
+	if kept := s.recordedWrites()[name]; kept < s.world.Written[name] && s.exempt(i13Kept, subject{host: h, service: name}) {
+		s.world.Written[name] = kept
 	}
 }
 

@@ -180,6 +180,7 @@ func (s *Sim) checkRecordAtStart(h *host, name string, r *simhost.Run) {
 // checkRecordKept checks that a VM that is whole again still has its newest acknowledged state (I13).
 // It forgets a state that was lost under an exemption.
 func (s *Sim) checkRecordKept(p *process, name string) {
+	s.forgetLostImage(p.h, name)
 	acknowledged, kept := s.acknowledgedTPM[name], s.newestStoredTPM(name)
 	_, stale := p.core.Manager().Unwatched[name]
 	if waits := stale && len(s.runsOn(name)) == 0; acknowledged == 0 || waits {
