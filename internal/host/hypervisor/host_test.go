@@ -342,3 +342,11 @@ func TestMigrateNotAVirtualMachine(t *testing.T) {
 	bad.VM.MigrateOptions = "--copy-storage-all"
 	wantOutcome(t, h.Migrate(t.Context(), bad, "node2", nil), StillHere, "--copy-storage-all")
 }
+
+// The test driver has no figures for the host's memory.
+func TestCPUTimesWithoutMemoryFigures(t *testing.T) {
+	times, err := driver(t).CPUTimes(t.Context())
+	if err != nil || times.Busy == 0 || times.Guests["test"] == 0 {
+		t.Errorf("got %+v, %v", times, err)
+	}
+}

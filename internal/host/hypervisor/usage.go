@@ -83,12 +83,13 @@ func readCounters(_ context.Context, l *link) (r counters, err error) {
 		return r, err
 	}
 	memory, err := l.GetMemoryStats(libvirt.NODE_MEMORY_STATS_ALL_CELLS, 0)
-	if err != nil {
+	if err == nil {
+		r.memory = cluster.MiB((memory.Total - min(memory.Total, memory.Free+memory.Buffers+memory.Cached)) >> 10)
+	} else if ignore(err, libvirt.ERR_NO_SUPPORT) != nil { // not every driver has the figure
 		return r, err
 	}
 	r.busy = cpu.Kernel + cpu.User // guest CPU time is included in user time
 	r.idle = cpu.Idle + cpu.Iowait
-	r.memory = cluster.MiB((memory.Total - min(memory.Total, memory.Free+memory.Buffers+memory.Cached)) >> 10)
 	domains, err := l.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_ACTIVE)
 	for i := range domains {
 		name, _ := domains[i].GetName()
