@@ -20,6 +20,7 @@ const (
 	featureLiveReturn    = 13 // only a VM that can migrate returns after a shutdown that met its restart
 	featureStopOwed      = 13 // a new quorum completes a disable whose node was lost
 	featureOwnersRecord  = 13 // a second copy of a VM that is stopped last does not replace the record
+	featureOwnSuccessor  = 13 // a record that only its holder had gives way to that holder's next one
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 

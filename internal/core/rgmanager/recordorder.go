@@ -107,7 +107,10 @@ func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.Recor
 	ours := r.Version
 	later := theirs.Compare(ours) > 0
 	missed := theirs.Compare(r.Branch.Base) > 0 && theirs.Term < r.Branch.Term
+	// The only node that had the cluster's version has replaced it with its successor, so nothing else is left.
+	continued := len(r.Stored) == 0 && ours.Holder == id && theirs.Holder == id && theirs.Generation > ours.Generation
 	switch {
+	case later && continued && m.protocol >= featureOwnSuccessor:
 	case later && m.inUse(name):
 		m.renumber(name, theirs.Term+1, ours.Holder, true)
 		m.warnDiverged(name, m.nodeName(id), theirs, ours)
