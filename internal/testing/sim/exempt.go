@@ -49,6 +49,7 @@ const (
 	i15Record           check = "I15: a sample of a VM that is down, and whose newest record no running cmand has"
 	i15Paused           check = "I15: a sample of a paused VM after the last fault"
 	i15Stopped          check = "I15: a sample of a stopped VM that has a node, after the last fault"
+	i15Rollback         check = "I15: a wait for the stamp's serial by a node that has kept its disk"
 	i16Eviction         check = "I16: an eviction for a fault"
 	i16EvictedVM        check = "I16: a VM on an evicted node"
 	i16EvictedGuest     check = "I16: a guest without a fault on an evicted node"

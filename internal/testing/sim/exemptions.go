@@ -84,7 +84,7 @@ var exemptions = []exemption{
 		ends:    whenWhole,
 		applies: until(twoNodeSplit),
 	}, {
-		name: "double-vote", from: append([]check{i5Monotonic}, afterSplit...),
+		name: "double-vote", from: append([]check{i5Monotonic, i15Rollback}, afterSplit...),
 		reason:  "The quorum device voted for two partitions at once, so each has its own state.",
 		ends:    whenWhole,
 		applies: until(doubleVote),

@@ -86,7 +86,7 @@ func (s *Sim) checkRollback(p *process) {
 		return
 	}
 	current := m.Roster.Of(p.h.ID) >= epochs.Lagging && !m.BehindDisk()
-	if current && m.Stale.DiskSerial > m.RevisionToStore().Serial {
+	if current && m.Stale.DiskSerial > m.RevisionToStore().Serial && s.violated(i15Rollback, subject{}, true) {
 		s.fail("I15", "node %d waits for changes that it never had, although it has missed none", p.h.ID)
 	}
 }

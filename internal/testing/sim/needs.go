@@ -224,6 +224,7 @@ func (b blockable) Migrate(ctx context.Context, svc conf.Service, node string, p
 	ran := to.Runs[svc.FullName()] != nil
 	here, err := b.Hypervisor.Migrate(ctx, svc, node, progress)
 	if !ran && to.Runs[svc.FullName()] != nil {
+		b.s.noteRunEnded(location{svc.FullName(), b.ID})
 		b.s.checkArrival(to, svc.FullName())
 	}
 	return here, err

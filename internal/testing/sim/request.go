@@ -18,13 +18,14 @@ type request struct {
 	withdrawn bool // and said to be
 	predicted *prediction
 
-	from       cluster.NodeID
-	position   int // among the ordered requests, from 1
-	orderedAt  int64
-	result     cluster.Result // if answered
-	finished   bool           // the cluster works on it no more
-	superseded bool           // a later request or start has ended its effect
-	forgotten  bool           // an update has removed its service, or a new quorum was exempt from keeping it
+	from           cluster.NodeID
+	position       int // among the ordered requests, from 1
+	orderedAt      int64
+	result         cluster.Result // if answered
+	finished       bool           // the cluster works on it no more
+	superseded     bool           // a later request or start has ended its effect
+	drainedAtOrder bool           // its target was drained just after it was ordered
+	forgotten      bool           // an update has removed its service, or a new quorum was exempt from keeping it
 }
 
 // request has an administrator ask a host's cmand for something.
@@ -104,6 +105,9 @@ func (s *Sim) carriedOut(p *process, ev rgmanager.Event) {
 		s.fail("I9", "node %d hears a request that was withdrawn: %s", p.h.ID, ev)
 	}
 	s.understood(p, ev)
+	if w, m := s.requests.byID[rgmanager.RequestID(ev)], p.core.Manager(); w != nil && w.position == 0 && m != nil {
+		w.drainedAtOrder = m.Intent().Drained.Has(w.target)
+	}
 	s.noteOrdered(ev)
 }
 

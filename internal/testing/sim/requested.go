@@ -160,10 +160,13 @@ func (s *Sim) followRuns() {
 		begins(h, name, r)
 	}
 	s.world.Ends = func(h *simhost.Host, name string) {
-		at := location{name, h.ID}
-		state.runs[at] = period{state.runs[at].first, s.now}
+		s.noteRunEnded(location{name, h.ID})
 		ends(h, name)
 	}
+}
+
+func (s *Sim) noteRunEnded(at location) {
+	s.requests.runs[at] = period{s.requests.runs[at].first, s.now}
 }
 
 // followSettled runs once a second. When a service has no operation, its ordered requests have

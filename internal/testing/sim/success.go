@@ -38,7 +38,9 @@ func (s *Sim) checkSetting(p *process, w *request) {
 		svc := shownService(&st, w.service)
 		shown = svc == nil || svc.Flags&cluster.Frozen == 0
 	case cluster.Undrain:
-		shown = !m.Intent().Drained.Has(w.target)
+		pending := st.Reboot.Pending()
+		drainedAgain := len(pending) > 0 && pending[0].ID == w.target && !w.drainedAtOrder
+		shown = !m.Intent().Drained.Has(w.target) || drainedAgain
 	case cluster.MaintenanceOff:
 		shown = !m.Maintenance.On
 	}
