@@ -24,6 +24,7 @@ var changedDecisions = []struct{ release, change, files string }{
 	{"0.5.0", "an undrain waits for all failbacks, and fails if one fails", "0.2.0/drain_ends_badly 0.2.0/undrain_later 0.3.0/drain_ends_badly 0.3.0/undrain_later"},
 	{"0.5.0", "fault_fencing repeats a failed stop before it fences", "0.4.0/fault_fencing"},
 	{"0.6.0", "the loser of a two_node split waits before it fences", "0.4.0/protection_with_exclusive_dependant"},
+	{"0.6.0", "a host shutdown shuts down frozen VMs", "0.2.0/shutdown_freeze 0.3.0/shutdown_freeze"},
 }
 
 // The files in testdata/RELEASE stand for users' scenarios, and must never be edited. Each is stored under the first

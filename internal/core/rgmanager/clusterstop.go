@@ -129,10 +129,10 @@ func (m *Manager) Empties(id cluster.NodeID) bool {
 
 // mustStop reports whether a planned stop has to remove a service from a node. A leaving node does not stop
 // frozen, disabled or failed services. A node that is not leaving but is about to lose quorum stops the frozen
-// and disabled ones too, because quorum loss would destroy them.
+// and disabled ones too, because quorum loss would destroy them. See also endsWithHost.
 func (m *Manager) mustStop(s *service, id cluster.NodeID) bool {
 	stranded := m.Empties(id) && !m.node(id).leaves()
-	return s.MayRun.Has(id) && (!unmanaged(s) || stranded && s.State != cluster.Failed)
+	return s.MayRun.Has(id) && (!unmanaged(s) || stranded && s.State != cluster.Failed || m.endsWithHost(s, id))
 }
 
 // servicesStopped reports whether all nodes that a planned stop is emptying have stopped their services.

@@ -37,7 +37,7 @@ func (m *Manager) beginLeave(ev Leaving) {
 	m.forgetVacated(ev.Node)
 	m.recheckDevice()
 	if ev.HostShutdown {
-		n.Policy = m.conf.ShutdownPolicy
+		n.Policy, n.HostShutdown = m.conf.ShutdownPolicy, m.protocol >= featureFrozenGuests
 	}
 	if n.Policy == conf.ShutdownMigrate {
 		n.Until = m.Now + m.conf.ShutdownTimeout.Milliseconds()
@@ -87,13 +87,19 @@ func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
 	for _, s := range m.ranked {
 		switch {
 		case s.Job != nil:
-		case s.Owner == id && (!s.Frozen || stranded):
+		case s.Owner == id && (!s.Frozen || stranded || m.endsWithHost(s, id)):
 			m.vacate(s)
 		case stranded && s.State == cluster.Disabled && s.MayRun.Has(id) && s.PendingMigration == nil:
 			// A failed stop makes the service failed, so that it is not stopped again without end.
 			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyClusterStopping)})
 		}
 	}
+}
+
+// endsWithHost reports whether the shutdown of a host would kill a frozen guest. That guest is shut down instead,
+// and stays frozen.
+func (m *Manager) endsWithHost(s *service, id cluster.NodeID) bool {
+	return s.Frozen && s.Owner == id && m.node(id).HostShutdown && s.hasGuest()
 }
 
 // vacate migrates or stops one service of a node that is being emptied, according to the node's shutdown
@@ -109,7 +115,7 @@ func (m *Manager) vacate(s *service) {
 		m.limitShutdownWait(id)
 		return
 	}
-	if mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id; mayMigrate && m.pinned(s, forShutdown) == unpinned {
+	if mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !m.endsWithHost(s, id); mayMigrate && m.pinned(s, forShutdown) == unpinned {
 		if len(m.blockers(s, id)) > 0 {
 			return // the VM may have been migrating to a node that must be fenced first
 		}
@@ -193,7 +199,8 @@ func (m *Manager) evacuationOver(id cluster.NodeID) {
 // The service then waits for that node to return.
 func (m *Manager) holdFor(id cluster.NodeID, s *service) {
 	unwanted := slices.ContainsFunc(s.Queue, Request.turnsOff)
-	if n := m.node(id); n.Policy == conf.ShutdownFreeze && !unwanted {
+	n := m.node(id)
+	if staysFrozen := s.Frozen && n.HostShutdown; n.Policy == conf.ShutdownFreeze && !unwanted && !staysFrozen {
 		s.Frozen, s.FrozenUntil = true, id
 		s.Job.addReason(reason.New(whyAwaitsNode, m.nodeName(id)))
 	}

@@ -153,7 +153,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	n.ConfirmedOff = to == down && !n.isMember()
 	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {
-		n.Policy, n.Until, n.BusyOver = "", 0, false
+		n.Policy, n.Until, n.BusyOver, n.HostShutdown = "", 0, false, false
 	}
 	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.hasReported(), 0
 	if !n.isMember() {

@@ -21,6 +21,7 @@ const (
 	featureStopOwed      = 13 // a new quorum completes a disable whose node was lost
 	featureOwnersRecord  = 13 // a second copy of a VM that is stopped last does not replace the record
 	featureOwnSuccessor  = 13 // a record that only its holder had gives way to that holder's next one
+	featureFrozenGuests  = 13 // a host shutdown shuts down its frozen guests
 	featureNameOffline   = 13 // a reboot that would cost quorum names the nodes that are offline
 )
 
@@ -56,6 +57,9 @@ func (m *Manager) speak(protocol int) {
 		if s.Want == wantStopped && m.protocol < featureStopOwed {
 			s.Want = wantDisabled
 		}
+	}
+	for _, n := range m.Nodes {
+		n.HostShutdown = n.HostShutdown && m.protocol >= featureFrozenGuests
 	}
 	if !m.KnowsGuests() {
 		m.forgetGuests()

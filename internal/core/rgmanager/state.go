@@ -126,6 +126,8 @@ type node struct {
 	// only used while the node is leaving, released or condemned.
 	Policy string `json:",omitempty"`
 	Until  Time   `json:",omitempty"`
+	// HostShutdown is set while a node leaves because its host shuts down.
+	HostShutdown bool `json:",omitempty" since:"13"`
 	// BusyOver is set when a leaving node no longer waits for busy VMs.
 	BusyOver bool `json:",omitempty" since:"13"`
 	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.

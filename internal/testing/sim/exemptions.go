@@ -346,6 +346,11 @@ var exemptions = []exemption{
 		reason:  "A stop of the whole cluster also stops frozen services.",
 		ends:    "when the cluster has stopped",
 		applies: func(_ *Sim, c subject) bool { return c.operation == "stop" && c.process.core.Manager().Stopping },
+	}, {
+		name: "host-shuts-down", from: []check{i11Operation},
+		reason:  "A host that shuts down would otherwise kill its frozen guests.",
+		ends:    "when the host is off",
+		applies: func(_ *Sim, c subject) bool { return c.operation == "stop" && c.process.h.shutdown && isVM(c.service) },
 	},
 
 	// I13: VM records.
