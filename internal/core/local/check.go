@@ -1,6 +1,7 @@
 package local
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -138,6 +139,15 @@ func (c *Core) recheck(name string) {
 	delete(c.checks.last, name)
 	c.checks.due = slices.Insert(c.checks.due, 0, name)
 	c.checkNext()
+}
+
+// recheckTroubled checks the services that had a problem. The manager may have lost that report with its state.
+func (c *Core) recheckTroubled() {
+	for _, name := range slices.Sorted(maps.Keys(c.checks.logged)) {
+		if c.checks.logged[name] != "" {
+			c.recheck(name)
+		}
+	}
 }
 
 // checkNext starts queued checks until maxChecks are running.

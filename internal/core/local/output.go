@@ -71,6 +71,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	// Check the <service>s once this node has reported what it runs, because the previous cmand may have left a
 	// start incomplete.
 	if slices.ContainsFunc(out.Events, c.probed) {
+		c.recheckTroubled()
 		c.followServices()
 	}
 	if out.Loaded || out.Reset || len(out.Events) > 0 {
