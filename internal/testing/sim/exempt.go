@@ -57,6 +57,7 @@ const (
 	i18Predicted        check = "I18: a request or a crash of a node"
 	i18Protection       check = "I18: a started service on a node whose failure is predicted"
 	i18Outcome          check = "I18: a predicted failover"
+	i18Owner            check = "I18: the node that a dry run names"
 	i19Restore          check = "I19: a recorded image when a backup is restored"
 	i21OneNode          check = "I21: a reboot by plan, against each other node"
 	i21Guest            check = "I21: a VM on a node that is told to reboot"

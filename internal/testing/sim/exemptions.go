@@ -412,6 +412,15 @@ var exemptions = []exemption{
 			return untraceable && !s.quorumHasAcknowledged(c.host, c.service)
 		},
 	}, {
+		name: "restored-majority", from: []check{i13Start},
+		reason: "A restored node completes a majority of nodes that lack the record. No quorum disk or roster shows that.",
+		ends:   "when a node with that record joins, or the next record is acknowledged",
+		applies: func(s *Sim, c subject) bool {
+			restored := func(h *host) bool { return h.ring == c.host.ring && h.diskReplaced && h.backup != nil }
+			byMajority := !c.host.listed.conf.DisjointQuorums()
+			return byMajority && slices.ContainsFunc(s.hosts, restored) && !s.quorumHasAcknowledged(c.host, c.service)
+		},
+	}, {
 		name: "destroyed-by-restore", from: []check{i13Restore},
 		reason:  "A restored backup overwrote the last copy of the record.",
 		ends:    "when the next record is acknowledged",
@@ -455,8 +464,8 @@ var exemptions = []exemption{
 		ends:    never,
 		applies: func(s *Sim, _ subject) bool { return s.faultsOff },
 	}, {
-		name: "dependant-races-fencing", from: []check{i18Outcome},
-		reason: "A dependent service keeps an exclusive one off its node until it has stopped, which can be before or after fencing ends.",
+		name: "dependant-races-fencing", from: []check{i18Outcome, i18Owner},
+		reason: "A dependent service keeps an exclusive one off its node until it has stopped, which can be before or after fencing or a failed start ends.",
 		ends:   neverInCluster,
 		applies: func(s *Sim, _ subject) bool {
 			return s.set.exclusive() && slices.ContainsFunc(s.set.services, func(svc service) bool { return strings.Contains(svc.attrs, "depend") })

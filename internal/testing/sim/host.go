@@ -160,6 +160,7 @@ func (h *host) off() {
 	h.s.trace(h.ID, "loses power")
 	for _, name := range h.Names() {
 		h.s.checkDestroyed(h, name, "its node loses power")
+		h.s.noteRunEnded(location{name, h.ID})
 	}
 	h.powered, h.shutdown, h.stuckUntil, h.hangs = false, false, 0, 0
 	h.disarmed, h.keptGuard = false, false

@@ -83,7 +83,7 @@ func (s *Sim) predictRequest(p *process, w *request, r rgmanager.Request) {
 func (s *Sim) checkPrediction(w *request, r rgmanager.Reply) {
 	if want := w.predicted; want != nil {
 		s.trace(0, "predicted: %s %s: %s", w.verb, w.service, want.result)
-		if r.Result != want.result || r.Owner != want.owner {
+		if r.Result != want.result || s.violated(i18Owner, subject{}, r.Owner != want.owner) {
 			s.fail("I18", "%s %s: %q; the dry run said %s on %d after %q", w.verb, w.service, r, want.result, want.owner, want.steps)
 		}
 	}
