@@ -13,10 +13,22 @@ func (s *Sim) eligible(c *conf.Config, svc *conf.Service, id cluster.NodeID) boo
 	if d := domainOf(c, svc); d != nil && d.Restricted && !lists(c, d, id) {
 		return false
 	}
-	return !slices.ContainsFunc(s.host(id).Names(), func(name string) bool {
+	return !slices.ContainsFunc(append(s.host(id).Names(), s.endedWhileFrozen(id)...), func(name string) bool {
 		other := c.Service(name)
 		return other != nil && name != svc.FullName() && (svc.Exclusive > 0 || other.Exclusive > 0)
 	})
+}
+
+// endedWhileFrozen returns the services that have ended on a node during a freeze that still holds. They keep their
+// place, because the administrator may start them again.
+func (s *Sim) endedWhileFrozen(id cluster.NodeID) (names []string) {
+	for _, w := range s.requests.ordered {
+		frozenHere := w.verb == cluster.Freeze && w.mayHold() && s.requests.lastRun[w.service] == id
+		if frozenHere && s.requests.runs[location{w.service, id}].last >= w.orderedAt {
+			names = append(names, w.service)
+		}
+	}
+	return names
 }
 
 // eligibleNodes returns those of the given nodes on which a service may start now.

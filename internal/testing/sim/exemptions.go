@@ -32,7 +32,7 @@ var exemptions = []exemption{
 		ends:    "when the node is unfenced or loses power",
 		applies: func(_ *Sim, c subject) bool { return c.host.cut },
 	}, {
-		name: "cut-off-copy", from: []check{i1Start},
+		name: "cut-off-copy", from: []check{i1Start, i9Stopped},
 		reason: "The other copy cannot write, and its node hangs, cannot kill it, or may be in another quorum.",
 		ends:   "when that node is unfenced or loses power; without a hang or a split, 60 s after it can kill again",
 		applies: func(s *Sim, c subject) bool {

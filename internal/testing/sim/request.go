@@ -176,7 +176,7 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 func (s *Sim) checkStopped(w *request) {
 	for _, h := range s.hosts {
 		r := h.Runs[w.service]
-		if s.violated(i9Stopped, subject{host: h, service: w.service, run: r}, r != nil && r.Since <= w.at) {
+		if s.violated(i9Stopped, subject{host: h, other: h, service: w.service, run: r}, r != nil && r.Since <= w.at) {
 			s.fail("I9", "%s %s is answered with Success, but it still runs on node %d", w.verb, w.service, h.ID)
 		}
 	}
