@@ -68,12 +68,7 @@ func (c *Core) applyOutput(out replica.Output) {
 			c.viewChangeAt = c.now.Add(replica.ViewChangeTimeout)
 		}
 	}
-	// Check the <service>s once this node has reported what it runs, because the previous cmand may have left a
-	// start incomplete.
-	if slices.ContainsFunc(out.Events, c.probed) {
-		c.recheckTroubled()
-		c.followServices()
-	}
+	c.followProbe(out.Events)
 	if out.Loaded || out.Reset || len(out.Events) > 0 {
 		c.followRecords(out.Events, out.Loaded)
 		c.followBooting()
@@ -151,6 +146,15 @@ func (c *Core) cancelFencing() {
 	byAge := func(a, b rgmanager.Op) int { return cmp.Compare(a.N, b.N) }
 	for _, op := range slices.SortedFunc(maps.Keys(c.fencing), byAge) {
 		c.emit(Cancel{Task: c.fencing[op]})
+	}
+}
+
+// followProbe starts checks once this node has reported what it runs. The previous cmand may have left the start of
+// a <service> incomplete.
+func (c *Core) followProbe(events []rgmanager.Event) {
+	if slices.ContainsFunc(events, c.probed) {
+		c.recheckTroubled()
+		c.followServices()
 	}
 }
 
