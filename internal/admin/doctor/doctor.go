@@ -22,6 +22,7 @@ import (
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/storage"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -57,6 +58,8 @@ type Host struct {
 	Reverse func(ctx context.Context, addr string) ([]string, error)
 	// Status returns the cluster status from the local cmand. The field may be nil.
 	Status func(ctx context.Context) (cluster.Status, error)
+	// Watchdog asks the watchdog process for its device. The field may be nil.
+	Watchdog func(ctx context.Context) (watchdog.Armed, error)
 	// Login logs in to another node as a migration does.
 	Login func(ctx context.Context, node string) error
 	// DirectPath tests the direct path for a VM's memory to another node, and Certificates this node's files for TLS.
@@ -95,7 +98,7 @@ func checks() []check {
 	return []check{
 		{"quorum", quorum}, {"releases", releases}, {OldCode, oldCode}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
 		{"names", names}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins}, {"direct path", directPath},
-		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdog}, {"services", services}, {"resources", resources}, {"disk space", space},
+		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdogDevice}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},
 		// The readiness check is last, because its findings alone can reach maxFindings.

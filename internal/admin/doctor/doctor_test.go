@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/startguard"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -89,9 +90,11 @@ func TestFaults(t *testing.T) {
 		"an agent is missing": {func(f *fixture) {
 			f.host.Metadata = func(string) (*fence.Metadata, error) { return nil, fence.ErrNotInstalled }
 		}, `warning fence agents "fence_ipmilan"` + "\nwarning fence agents is not installed"},
-		"an unknown attribute": {func(f *fixture) { replace(&f.conf, `ip="10.0.0.101"`, `ip="10.0.0.101" foo="1"`) }, "warning fence agents ignores unknown attribute foo"},
-		"a power button":       {func(f *fixture) { f.files["/etc/systemd/logind.conf.d/x.conf"] = "[Login]\nHandlePowerKey=suspend\n" }, "advice power button a fence device that presses"},
-		"no watchdog":          {func(f *fixture) { delete(f.files, "/dev/watchdog") }, "advice watchdog there is no watchdog device"},
+		"an unknown attribute":         {func(f *fixture) { replace(&f.conf, `ip="10.0.0.101"`, `ip="10.0.0.101" foo="1"`) }, "warning fence agents ignores unknown attribute foo"},
+		"a power button":               {func(f *fixture) { f.files["/etc/systemd/logind.conf.d/x.conf"] = "[Login]\nHandlePowerKey=suspend\n" }, "advice power button a fence device that presses"},
+		"no watchdog":                  {func(f *fixture) { delete(f.files, "/dev/watchdog") }, "advice watchdog there is no watchdog device"},
+		"a watchdog that cannot reset": {withWatchdog(watchdog.Armed{Problem: "action=none"}), "advice watchdog action=none"},
+		"a slow watchdog":              {withWatchdog(watchdog.Armed{Device: true, Driver: "wdat_wdt", DeviceTimeout: 30 * time.Second}), `advice watchdog "wdat_wdt" uses a timeout of 30s`},
 		"systemd has the watchdog": {func(f *fixture) {
 			f.files["/etc/systemd/system.conf"] = "#RuntimeWatchdogSec=5\nRuntimeWatchdogSec=30s\n"
 		}, "warning watchdog RuntimeWatchdogSec=30s"},
@@ -299,5 +302,11 @@ func TestSharedProblemIsOneFinding(t *testing.T) {
 	all := Examine(t.Context(), f.write()).Findings
 	if len(all) != 1 || !found(all, "error disks vm:x4 and 801 other VMs cannot run on this node: it hangs") {
 		t.Errorf("found %+v", all)
+	}
+}
+
+func withWatchdog(armed watchdog.Armed) func(*fixture) {
+	return func(f *fixture) {
+		f.host.Watchdog = func(context.Context) (watchdog.Armed, error) { return armed, nil }
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/watchdog"
 )
 
 // foreign lists the system services that conflict with cmand.
@@ -44,13 +45,17 @@ var runtimeWatchdog = regexp.MustCompile(`(?m)^\s*RuntimeWatchdogSec\s*=\s*(\S+)
 const softdogRemedy = `mkdir -p /etc/systemd/system/cmand.service.d; printf '[Service]\nExecStartPre=-/sbin/modprobe softdog\n' >/etc/systemd/system/cmand.service.d/softdog.conf; ` +
 	"systemctl daemon-reload; systemctl restart cmand"
 
-// watchdog checks that cmand can use a watchdog device, which resets this node if its kernel hangs.
-func watchdog(_ context.Context, h *host, out *notes) error {
+// watchdogDevice checks that cmand can use a watchdog device, which resets this node if its kernel hangs.
+func watchdogDevice(ctx context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil // a single node cannot lose quorum
 	}
 	if len(h.glob("/dev/watchdog*")) == 0 {
 		out.advise(softdogRemedy, "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
+	} else if h.Watchdog != nil {
+		if armed, err := h.Watchdog(ctx); err == nil { // the check "cmand" reports a stopped node
+			watchdogDriver(h, armed, out)
+		}
 	}
 	for _, file := range append([]string{"/etc/systemd/system.conf"}, h.glob("/etc/systemd/system.conf.d/*.conf")...) {
 		if m := runtimeWatchdog.FindStringSubmatch(h.read(file)); m != nil && m[1] != "0" && m[1] != "off" {
@@ -58,6 +63,20 @@ func watchdog(_ context.Context, h *host, out *notes) error {
 		}
 	}
 	return nil
+}
+
+// watchdogDriver reports what the driver has refused.
+func watchdogDriver(h *host, armed watchdog.Armed, out *notes) {
+	switch {
+	case armed.Problem != "" && h.Conf.ReliesOnWatchdog(*h.Node):
+		out.warn("systemctl restart cmand # after the repair", "%s", armed.Problem)
+	case armed.Problem != "":
+		out.advise("systemctl restart cmand # after the repair", "%s", armed.Problem)
+	case armed.Pretimeout > 0:
+		out.advise("wdctl", "the watchdog driver %q keeps a pretimeout of %v, so its timeout is %v", armed.Driver, armed.Pretimeout, armed.DeviceTimeout)
+	case armed.Device && armed.DeviceTimeout != h.Conf.WatchdogTimeout:
+		out.advise("wdctl", "the watchdog driver %q uses a timeout of %v instead of %v; fence_watchdog allows for that", armed.Driver, armed.DeviceTimeout, h.Conf.WatchdogTimeout)
+	}
 }
 
 // powerKey matches logind's setting for the power button (logind.conf(5)).

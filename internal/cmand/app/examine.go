@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
@@ -77,6 +78,7 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 		Root: "/", Conf: c, Node: me, File: p.config, Release: version, ActiveText: daemon.LastConfig(p.stateDir),
 		RunDir: p.runDir, StateDir: p.stateDir, KeyFile: keyFile(p, c), Home: home,
 		Run: doctor.Command, Space: doctor.Measure, Status: wire.New(p.socket).Status,
+		Watchdog: func(ctx context.Context) (watchdog.Armed, error) { return watchdog.Describe(ctx, watchdogSocket(p)) },
 		Lookup: func(ctx context.Context, name string) ([]netip.Addr, error) {
 			found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 			if len(found) > 1 && ring()[name].IsValid() {

@@ -77,8 +77,8 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 		return nil, err
 	}
 	g := &watchdogProcess{Client: client, Processes: &watchdog.Processes{}, device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
-	if err = g.configure(ctx, c); err == nil && !g.armed.Leases {
-		// The running watchdog process is from an earlier release, so replace it.
+	if err = g.configure(ctx, c); err == nil && !g.armed.Verifies && g.runsNothing() {
+		// The running watchdog process is from an earlier release. Replacing it disarms the node for a moment.
 		if err = g.Disarm(ctx); err != nil {
 			return nil, err
 		}
@@ -159,6 +159,12 @@ func (g *watchdogProcess) armedTime() time.Duration {
 		return 0
 	}
 	return max(g.armed.DeviceTimeout, timing.DeviceTimeout)
+}
+
+// runsNothing is like idle, but neither waits nor logs.
+func (g *watchdogProcess) runsNothing() bool {
+	pids, err := g.Running(g.vms)
+	return err == nil && len(pids) == 0
 }
 
 // idle reports whether it is certain that no managed VM or service runs on this node. It returns true if g is

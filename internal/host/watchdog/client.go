@@ -108,7 +108,7 @@ func (c *Client) Feed() {
 	}
 }
 
-// Disarm makes the watchdog process exit and closes the client.
+// Disarm makes the watchdog process exit, unless its device cannot be stopped, and closes the client.
 func (c *Client) Disarm(ctx context.Context) error {
 	_, err := c.ask(ctx, nil)
 	c.Close()

@@ -1,6 +1,7 @@
 package watchdog
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -8,40 +9,88 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is an armed watchdog device (watchdog(4)). A separate goroutine writes a keepalive to it ("pets"
-// it) every third of its timeout, because a driver may block a write.
+// device is a running watchdog device. A separate goroutine writes the keepalives ("pets" it), because a driver may
+// block a write.
 type device struct {
-	path    string
-	asked   time.Duration // requested timeout
-	timeout time.Duration // timeout that the driver applied
-	fd      int
-	until   atomic.Int64  // monotonic time after which no keepalive is written
-	stop    chan struct{} // closed to stop the pet goroutine
-	stopped chan struct{} // closed when the pet goroutine has returned
+	terms
+	driver   driver
+	path     string
+	identity string
+	asked    time.Duration // requested timeout
+	until    atomic.Int64  // monotonic time after which no keepalive is written
+	stop     chan struct{} // closed to stop the pet goroutine
+	stopped  chan struct{} // closed when the pet goroutine has returned
 }
 
-// arm opens the device, which starts its timer. It rounds timeout up to whole seconds and records the
-// value that the driver applied. A device that accepts writes but no ioctls is assumed to use the
-// requested timeout.
-func arm(path string, timeout time.Duration, warn func(string, ...any)) (*device, error) {
-	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, fmt.Errorf("cannot open %s: %v", path, err)
+// devices opens and closes watchdog devices. It is not safe for concurrent use.
+type devices struct {
+	open func(path string) (driver, error)
+	warn func(text string, args ...any)
+	// parked holds the devices that are not in use and cannot be stopped (nowayout), by path. They get keepalives
+	// whatever happens.
+	parked map[string]*device
+}
+
+// arm starts a device, and fails unless its driver confirms that it will reset the host.
+func (s *devices) arm(path string, timeout time.Duration) (*device, error) {
+	if d := s.parked[path]; d != nil {
+		delete(s.parked, path)
+		return s.retime(d, timeout)
 	}
-	d := &device{path: path, fd: fd, asked: timeout, timeout: timeout, stop: make(chan struct{}), stopped: make(chan struct{})}
-	seconds := max(1, (timeout+time.Second-1)/time.Second)
-	// A driver may reject or round the new timeout, so read back the effective value.
-	serr := unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, int(seconds))
-	got, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
-	switch {
-	case err == nil && got > 0:
-		d.timeout = time.Duration(got) * time.Second
-	case serr == nil:
-		d.timeout = seconds * time.Second
+	opened, err := s.open(path)
+	if err != nil {
+		return nil, openError("/proc", path, err)
+	}
+	return s.start(opened, path, timeout)
+}
+
+// retime replaces a device with one that has another timeout. The timer keeps running meanwhile.
+func (s *devices) retime(d *device, timeout time.Duration) (*device, error) {
+	d.endPetting()
+	return s.start(d.driver, d.path, timeout)
+}
+
+func (s *devices) start(opened driver, path string, timeout time.Duration) (_ *device, err error) {
+	d := &device{driver: opened, path: path, asked: timeout}
+	if d.identity, err = identify(opened); err == nil {
+		if d.terms = negotiate(opened, timeout); d.timeout == 0 {
+			err = fmt.Errorf("its driver, %s, does not report its timeout", d.identity)
+		} else if err = opened.write(0); err != nil { // ipmi_watchdog starts only now
+			err = fmt.Errorf("its driver, %s, refuses a keepalive: %v", d.identity, err)
+		}
+	}
+	if err != nil {
+		s.release(d)
+		return nil, fmt.Errorf("%s cannot reset this host: %w", path, err)
 	}
 	d.allow(unlimited)
-	go d.pet(warn)
+	d.beginPetting(s.warn)
 	return d, nil
+}
+
+// disarm stops a device, or parks it.
+func (s *devices) disarm(d *device) {
+	d.endPetting()
+	s.release(d)
+}
+
+func (s *devices) release(d *device) {
+	// Unlike the magic character, this request reports nowayout.
+	if errors.Is(d.driver.set(unix.WDIOC_SETOPTIONS, unix.WDIOS_DISABLECARD), unix.EBUSY) {
+		s.warn("the watchdog device cannot be stopped (nowayout); cmand-watchdog keeps feeding it, so do not kill that process", "device", d.path)
+		idle := &device{driver: d.driver, path: d.path, terms: prolong(d.driver)}
+		idle.until.Store(int64(unlimited))
+		idle.beginPetting(s.warn)
+		s.parked[d.path] = idle
+		return
+	}
+	var err error
+	if d.identity != "" { // any other file is left unchanged
+		err = d.driver.write('V')
+	}
+	if err = errors.Join(err, d.driver.close()); err != nil {
+		s.warn("cannot disarm the watchdog device", "device", d.path, "err", err)
+	}
 }
 
 // allow permits keepalives until the given time, but for at most half of the device's timeout. That limit ensures
@@ -50,17 +99,27 @@ func (d *device) allow(until time.Duration) {
 	d.until.Store(int64(min(until, monotonic()+d.timeout/2)))
 }
 
+func (d *device) beginPetting(warn func(string, ...any)) {
+	d.stop, d.stopped = make(chan struct{}), make(chan struct{})
+	go d.pet(warn)
+}
+
+func (d *device) endPetting() {
+	close(d.stop)
+	<-d.stopped
+}
+
 func (d *device) pet(warn func(string, ...any)) {
 	defer close(d.stopped)
-	ticker := time.NewTicker(d.timeout / 3)
+	ticker := time.NewTicker(d.window() / 3)
 	defer ticker.Stop()
-	failed := false
-	for {
+	for failed := false; ; {
 		if int64(monotonic()) < d.until.Load() {
-			if _, err := unix.Write(d.fd, []byte{0}); err != nil && !failed {
-				warn("cannot send a keepalive to the watchdog device", "device", d.path, "err", err)
-				failed = true
+			err := d.keepalive()
+			if err != nil && !failed {
+				warn("the watchdog device does not work as agreed", "device", d.path, "err", err)
 			}
+			failed = err != nil
 		}
 		select {
 		case <-ticker.C:
@@ -70,16 +129,13 @@ func (d *device) pet(warn func(string, ...any)) {
 	}
 }
 
-// disarm closes the device and stops its timer, unless the driver is configured never to stop (nowayout).
-func (d *device) disarm() error {
-	close(d.stop)
-	<-d.stopped
-	_, err := unix.Write(d.fd, []byte("V"))
-	if cerr := unix.Close(d.fd); err == nil {
-		err = cerr
+// keepalive also restores the terms that the peers rely on. sysfs can change those of ipmi_watchdog at any time.
+func (d *device) keepalive() error {
+	if err := d.driver.write(0); err != nil {
+		return fmt.Errorf("cannot send a keepalive: %w", err)
 	}
-	if err != nil {
-		return fmt.Errorf("cannot disarm %s: %v", d.path, err)
+	if now := readTerms(d.driver); now != d.terms {
+		return fmt.Errorf("its timeout changed to %v with a pretimeout of %v, and is now %v", now.timeout, now.pretimeout, negotiate(d.driver, d.timeout).timeout)
 	}
 	return nil
 }

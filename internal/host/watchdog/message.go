@@ -16,6 +16,7 @@ import (
 //	< {"v":1,"armed":{"device":true,"device_timeout":10000000000}}
 //	> {"v":1,"feed":{"at":81234567890}}
 //	> {"v":1,"configure":{...},"feed":{"at":81234567890},"said":81234567999}
+//	> {"v":1,"describe":true}
 //	> {"v":1,"disarm":{}}
 //	< {"v":1}
 //	< {"v":1,"error":"what went wrong"}
@@ -39,13 +40,14 @@ const (
 	maxTimeout = 24 * time.Hour
 )
 
-// request is a message from a client. It has one of Configure, Feed and Disarm, or both Configure and
+// request is a message from a client. It has one of Configure, Feed, Describe and Disarm, or both Configure and
 // Feed.
 type request struct {
 	Version   int       `json:"v"`
 	Configure *Config   `json:"configure,omitempty"`
 	Feed      *feed     `json:"feed,omitempty"`
 	Disarm    *struct{} `json:"disarm,omitempty"`
+	Describe  bool      `json:"describe,omitempty"`
 	// SentAt is the time at which a configure request was sent. It identifies the latest of several
 	// requests, in whatever order they are read. Earlier releases omit it, which gives 0.
 	SentAt time.Duration `json:"said,omitempty"`
@@ -73,7 +75,7 @@ func (r request) check() error {
 		return fmt.Errorf("unsupported protocol version %d", r.Version)
 	case r.Configure != nil:
 		return r.Configure.check()
-	case r.Feed == nil:
+	case r.Feed == nil && !r.Describe:
 		return errors.New("empty request")
 	}
 	return nil

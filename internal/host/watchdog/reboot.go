@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/signal"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,27 +14,14 @@ import (
 // kernel's proc_ns.h).
 const initialPIDNamespace = "pid:[4026531836]"
 
-// sysrqTime is how long reboot(2) may take before sysrq is tried. reboot(2) shuts devices down, and a
-// faulty device may hang.
-const sysrqTime = 5 * time.Second
-
-// reboot resets this host without a sync and returns only on failure. Inside a child PID namespace,
-// reboot(2) terminates only that namespace. sysrq is not used there, because it would reset the enclosing
-// host.
-func reboot() error {
-	refused := make(chan error, 1)
-	go func() { refused <- unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART) }()
-	var err error
-	select {
-	case err = <-refused:
-		err = fmt.Errorf("cannot reboot: %v", err)
-	case <-time.After(sysrqTime):
-		err = errors.New("cannot reboot: reboot(2) hangs")
+// reboot resets this host without a sync and returns only on failure. sysrq comes first, because reboot(2) stops
+// most watchdog devices and can then hang in a faulty driver. Inside a child PID namespace, sysrq would reset the
+// enclosing host, whereas reboot(2) terminates only that namespace.
+func reboot() (err error) {
+	if ns, _ := os.Readlink("/proc/self/ns/pid"); ns == initialPIDNamespace {
+		err = os.WriteFile("/proc/sysrq-trigger", []byte("b"), 0)
 	}
-	if ns, nserr := os.Readlink("/proc/self/ns/pid"); nserr != nil || ns != initialPIDNamespace {
-		return err
-	}
-	return errors.Join(err, os.WriteFile("/proc/sysrq-trigger", []byte("b"), 0))
+	return fmt.Errorf("cannot reboot: %v", errors.Join(err, unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART)))
 }
 
 // Reboot resets this host in the same way as [Serve]. It is meant for a resource that must not keep

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/sys/wait"
 )
 
 // conn is the connection of one client (a cmand) to the watchdog process.
@@ -44,7 +47,7 @@ func (p *process) converse(c *conn) error {
 			return err
 		}
 		if r.Disarm != nil {
-			p.over.Do(func() { close(p.disarmed) })
+			p.exitUnlessParked()
 			return nil
 		}
 	}
@@ -60,6 +63,8 @@ func (p *process) handle(c *conn, r request) (*answer, error) {
 		return p.disarm(c)
 	case r.Configure != nil:
 		return p.configure(c, r)
+	case r.Describe:
+		return p.describe(), nil
 	}
 	var err error
 	p.ask(func() {
@@ -115,53 +120,76 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	armed := p.rearm(config)
-	armed.Services, armed.Leases, armed.Lockspaces = true, true, p.watchesLocks()
-	return &answer{Version: protocol, Armed: &armed}, nil
+	p.rearm(config)
+	return p.describe(), nil
 }
 
-// rearm opens the configured watchdog device unless it is already open with the same settings. A repeated
-// failure to open it is logged only once.
-func (p *process) rearm(config Config) Armed {
+func (p *process) describe() *answer {
 	p.change.Lock()
 	defer p.change.Unlock()
-	d := p.device.Load()
-	if d != nil && (d.path != config.Device || d.asked != config.DeviceTimeout) {
+	armed := Armed{Problem: p.noted, Verifies: true, Services: true, Leases: true, Lockspaces: p.watchesLocks()}
+	if d := p.device.Load(); d != nil {
+		armed.Device, armed.Driver, armed.DeviceTimeout, armed.Pretimeout = true, d.identity, d.timeout, d.pretimeout
+	}
+	return &answer{Version: protocol, Armed: &armed}
+}
+
+// rearm arms the configured watchdog device unless it already has these settings. A repeated failure is logged only
+// once.
+func (p *process) rearm(config Config) {
+	p.change.Lock()
+	defer p.change.Unlock()
+	if d := p.device.Load(); d != nil && d.path != config.Device {
 		p.unarm()
-		d = nil
 	}
-	if d == nil && config.Device != "" {
-		var err error
-		d, err = arm(config.Device, config.DeviceTimeout, func(text string, args ...any) { p.queueLog(p.o.Warn, text, args...) })
-		switch {
-		case err == nil:
-			p.noted = ""
-			p.device.Store(d)
-			p.hadDevice.Store(true)
-			p.queueLog(p.o.Log, "watchdog device armed", "device", d.path, "timeout", d.timeout)
-		case p.noted != err.Error():
-			p.noted = err.Error()
-			p.queueLog(p.o.Log, "continuing without a watchdog device; this node cannot reset itself if its kernel hangs", "err", err)
-		}
-	}
-	if d == nil {
-		return Armed{}
-	}
-	return Armed{Device: true, DeviceTimeout: d.timeout}
-}
-
-// unarm disarms and closes the device, if one is open. The caller holds p.change.
-func (p *process) unarm() {
-	d := p.device.Swap(nil)
-	if d == nil {
+	var err error
+	d := p.device.Load()
+	switch {
+	case config.Device == "" || d != nil && d.asked == config.DeviceTimeout:
 		return
+	case d != nil:
+		d, err = p.devices.retime(d, config.DeviceTimeout)
+	default:
+		d, err = p.devices.arm(config.Device, config.DeviceTimeout)
 	}
-	if err := d.disarm(); err != nil {
-		p.queueLog(p.o.Warn, err.Error())
+	switch p.device.Store(d); {
+	case err == nil:
+		p.noted = ""
+		p.hadDevice.Store(true)
+		p.queueLog(p.o.Log, "watchdog device armed", "device", d.path, "timeout", d.timeout, "driver", d.identity, "pretimeout", d.pretimeout)
+	case p.noted != err.Error():
+		p.noted = err.Error()
+		p.queueLog(p.o.Log, "continuing without a watchdog device; this node cannot reset itself if its kernel hangs", "err", err)
 	}
 }
 
-// disarm handles a disarm request. The process exits after the reply has been sent.
+// unarm disarms the device, if one is armed. The caller holds p.change.
+func (p *process) unarm() {
+	if d := p.device.Swap(nil); d != nil {
+		p.devices.disarm(d)
+	}
+}
+
+// exitUnlessParked ends a disarmed process. One that feeds a parked device stays for the next cmand, or until the
+// last phase of the host's shutdown, which would wait 90 s for it.
+func (p *process) exitUnlessParked() {
+	for {
+		disarmed := false
+		if p.ask(func() { disarmed = p.names == nil }); !disarmed {
+			return
+		}
+		p.change.Lock()
+		feeds := len(p.devices.parked) > 0 || p.device.Load() != nil
+		p.change.Unlock()
+		if init, _ := os.ReadFile("/proc/1/comm"); !feeds || string(init) == "systemd-shutdow\n" {
+			p.over.Do(func() { close(p.disarmed) })
+			return
+		}
+		_ = wait.Sleep(p.ctx, time.Second)
+	}
+}
+
+// disarm handles a disarm request. See exitUnlessParked for what follows the reply.
 func (p *process) disarm(c *conn) (*answer, error) {
 	var err error
 	p.ask(func() {
@@ -171,7 +199,7 @@ func (p *process) disarm(c *conn) (*answer, error) {
 		case p.rebooting:
 			err = errors.New("this node is being rebooted")
 		default:
-			p.names = nil // stop managing VMs
+			p.names, p.judge = nil, judge{} // stop managing VMs
 			p.kills.Store(false)
 			p.lapsed.Store(false)
 			p.setRingLease(0)

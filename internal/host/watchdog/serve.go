@@ -23,8 +23,9 @@ type Options struct {
 	// Lockspaces lists the node's DLM lockspaces. If `final` is set and there is none, it must prevent new ones.
 	Lockspaces func(final bool) ([]string, error)
 
-	processes *Processes   // lets tests replace how processes are read and killed
-	reboot    func() error // lets tests avoid rebooting the host
+	processes  *Processes                        // lets tests replace how processes are read and killed
+	reboot     func() error                      // lets tests avoid rebooting the host
+	openDriver func(path string) (driver, error) // lets tests use a model of a driver
 }
 
 // process is the state of a running Serve.
@@ -57,7 +58,8 @@ type process struct {
 	device     atomic.Pointer[device] // nil if no device is open
 	hadDevice  atomic.Bool            // a device has been open, so the other nodes may rely on this process
 	change     sync.Mutex             // serializes opening and closing the device, which can be slow
-	noted      string                 // last logged error from opening the device
+	devices    devices
+	noted      string // last logged error from opening the device
 }
 
 type line struct {
@@ -86,6 +88,9 @@ func Serve(ctx context.Context, o Options) error {
 	if o.reboot == nil {
 		o.reboot = reboot
 	}
+	if o.openDriver == nil {
+		o.openDriver = openDriver
+	}
 	d, err := open(o.Socket)
 	if err != nil {
 		return err
@@ -96,6 +101,7 @@ func Serve(ctx context.Context, o Options) error {
 		o: o, ctx: ctx, asks: make(chan func()), scanRequests: make(chan []string, 1), scanResults: make(chan scanResult),
 		lines: make(chan line, 64), disarmed: make(chan struct{}), ended: make(chan struct{}),
 	}
+	p.devices = devices{open: o.openDriver, parked: map[string]*device{}, warn: func(text string, args ...any) { p.queueLog(o.Warn, text, args...) }}
 	p.openLeases()
 	var wg sync.WaitGroup
 	wg.Go(func() { p.logger() })

@@ -104,7 +104,10 @@ func (s *served) client(t *testing.T) (*Client, *log) {
 
 func configure(t *testing.T, c *Client, config Config, want Armed) {
 	t.Helper()
-	want.Services, want.Leases = true, true
+	want.Services, want.Leases, want.Verifies = true, true, true
+	if want.Device && want.Driver == "" {
+		want.Driver = "FIFO"
+	}
 	if got, err := c.Configure(t.Context(), config); err != nil || got != want {
 		t.Fatalf("Configure(%+v) = %+v, %v, want %+v", config, got, err, want)
 	}
@@ -163,7 +166,7 @@ func (d *fakeDevice) last() (time.Duration, byte) {
 func TestDeviceIsPettedAndDisarmed(t *testing.T) {
 	s, d := serve(t, nil), newFakeDevice(t)
 	c, _ := s.client(t)
-	const w = 600 * time.Millisecond
+	const w = time.Second
 	configure(t, c, Config{VMs: []string{"nosuch"}, Timeout: testTimeout, Device: d.path, DeviceTimeout: w}, Armed{Device: true, DeviceTimeout: w})
 	overdue := monotonic() + testTimeout + w
 	await(t, "it is petted without food, as nothing runs", func() bool { last, _ := d.last(); return last > overdue })
@@ -197,7 +200,7 @@ func TestDeviceIsLeftAloneWhenAMachineStays(t *testing.T) {
 	s, d := serve(t, func(*qemu) error { return nil }), newFakeDevice(t)
 	fakeQEMU(t, "stays", 0)
 	c, _ := s.client(t)
-	const T, w = 2 * time.Second, 300 * time.Millisecond
+	const T, w = 2 * time.Second, time.Second
 	configure(t, c, Config{VMs: []string{"stays"}, Timeout: T, Device: d.path, DeviceTimeout: w}, Armed{Device: true, DeviceTimeout: w})
 	c.Feed()
 	began := monotonic()
@@ -324,7 +327,7 @@ func TestNoDeviceIsSaidOnce(t *testing.T) {
 	c, _ := s.client(t)
 	none := filepath.Join(t.TempDir(), "none")
 	for range 3 {
-		configure(t, c, Config{Timeout: time.Minute, Device: none, DeviceTimeout: time.Second}, Armed{})
+		configure(t, c, Config{Timeout: time.Minute, Device: none, DeviceTimeout: time.Second}, Armed{Problem: "cannot open " + none + ": no such file or directory"})
 	}
 	await(t, "it is said", func() bool { return s.logged.has("without a watchdog device") })
 	if err := s.stop(); !errors.Is(err, context.Canceled) {
@@ -353,7 +356,7 @@ func TestLaterClientTakesOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.Close()
-	if got := talk(t, old, `{"v":1,"configure":{"timeout":60000000000}}`); got != `{"v":1,"armed":{"device":false,"device_timeout":0,"services":true,"leases":true}}` {
+	if got := talk(t, old, `{"v":1,"configure":{"timeout":60000000000}}`); got != `{"v":1,"armed":{"device":false,"verifies":true,"device_timeout":0,"services":true,"leases":true}}` {
 		t.Error(got)
 	}
 	configure(t, b, config, Armed{})

@@ -5,7 +5,7 @@
 // Let T be the configured timeout (cluster.conf: <rm inquorate_timeout>). After T/2 without a keepalive, the
 // process kills the node's VMs, which it finds without libvirt (processes.go). If anything is or may be still
 // running after T, the process resets the node: it stops writing to the watchdog device (watchdog(4)) and
-// calls reboot(2) without a sync. If the kernel cannot reboot, the device resets the node after its own
+// reboots without a sync. If the kernel cannot reboot, the device resets the node after its own
 // timeout W. Thus nothing is running T after the last keepalive, or T + W if the device had to reset the
 // node.
 //
@@ -47,9 +47,15 @@ type Config struct {
 
 // Armed describes the protection that the watchdog process provides after Configure.
 type Armed struct {
-	// Device reports whether the watchdog device is open. It is false if there is no device or another
-	// program holds it. The process then works without the device.
-	Device bool `json:"device"`
+	// Device reports whether the watchdog device runs and will reset the host. Otherwise Problem says why not, and
+	// the process works without the device.
+	Device  bool   `json:"device"`
+	Problem string `json:"problem,omitempty"`
+	// Driver is the name that the driver reports, and Pretimeout one that it does not give up.
+	Driver     string        `json:"driver,omitempty"`
+	Pretimeout time.Duration `json:"pretimeout,omitempty"`
+	// Verifies reports whether the process asks the driver what it will do. A process of release 0.6 does not.
+	Verifies bool `json:"verifies,omitempty"`
 	// DeviceTimeout is the timeout that the driver applied, or 0 without a device.
 	DeviceTimeout time.Duration `json:"device_timeout"`
 	// Services reports whether the process checks for running services. A process of an earlier release

@@ -160,8 +160,8 @@ func (s *story) protectGuest(t *testing.T) {
 const restartCmand = `[ "$*" != "restart cmand.service" ] || { pkill -KILL -x cmand; while pgrep -x -r R,S,D cmand >/dev/null; do sleep 0.1; done; exec /etc/rc.boot cmand; }
 `
 
-// loadSoftdog replaces modprobe. Its device accepts keepalives, but never resets the host.
-const loadSoftdog = "#!/bin/sh\n[ \"$*\" = softdog ] && : >" + WatchdogDevice + "\n"
+// loadSoftdog replaces modprobe.
+const loadSoftdog = "#!/bin/sh\n[ \"$*\" = softdog ] && ln -f " + unloadedWatchdog + " " + WatchdogDevice + "\n"
 
 func (s *story) prepareSetup(t *testing.T) {
 	for _, h := range s.Hosts {

@@ -6,11 +6,16 @@ import (
 	"os"
 	"time"
 
+	"fangnetz/internal/model/timing"
+
 	"golang.org/x/sys/unix"
 )
 
 // WatchdogDevice is the path of the device that AddWatchdog adds.
 const WatchdogDevice = "/dev/watchdog"
+
+// unloadedWatchdog is the device of a host without AddWatchdog. A stand-in for modprobe can link WatchdogDevice to it.
+const unloadedWatchdog = "/dev/softdog"
 
 // AddWatchdog gives a namespace host a simulated watchdog device from its next boot on. The device is a FIFO, which
 // has no ioctls, so `timeout` must be the value that its user would set. A write arms it, and the character V disarms
@@ -26,10 +31,10 @@ func (h *Host) attachWatchdog(dead <-chan struct{}) error {
 	h.mu.Lock()
 	timeout := h.watchdog
 	h.mu.Unlock()
-	if timeout == 0 {
-		return nil
-	}
 	path := h.Path(WatchdogDevice)
+	if timeout == 0 {
+		path, timeout = h.Path(unloadedWatchdog), timing.DeviceTimeout
+	}
 	if err := unix.Mkfifo(path, 0o600); err != nil {
 		return fmt.Errorf("cannot make device %s: %v", path, err)
 	}
