@@ -7,5 +7,6 @@ import (
 )
 
 func TestFilesOfReleases(t *testing.T) {
+	stored.Decodes[diskJournal](t, "disk-move.json")
 	stored.Decodes[pendingMetadata](t, "pending-metadata/web.json")
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/stored"
 )
 
 // testdata/block-0.5.hex is the start of a block that release 0.5.0 has written.
@@ -24,4 +26,14 @@ func TestBlockOfFormat3(t *testing.T) {
 	if got, err := decodeBlock(block, 3); err != nil || got != want {
 		t.Errorf("decodeBlock = %+v, %v; want %+v", got, err, want)
 	}
+}
+
+func TestFilesOfReleases(t *testing.T) {
+	stored.EachWith(t, "witness-block", func(t *testing.T, dir string) {
+		block, err := decodeBlock(stored.Read(t, dir, "witness-block"), 2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored.Keeps(t, stored.Read(t, dir, "witness-block.json"), block)
+	})
 }

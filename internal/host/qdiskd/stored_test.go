@@ -7,6 +7,7 @@ import (
 )
 
 func TestFilesOfReleases(t *testing.T) {
+	stored.Decodes[pairedFile](t, "paired.json")
 	stored.Decodes[settingsFile](t, "qdiskd.json")
 	// During an upgrade, the new cmand talks to the process of the previous release.
 	stored.Decodes[request](t, "qdiskd-request.json")

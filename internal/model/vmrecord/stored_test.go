@@ -23,13 +23,11 @@ func TestFilesOfReleases(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		packed, err := gzip.NewReader(bytes.NewReader(e.Payload))
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, err := io.ReadAll(packed)
-		if err != nil {
-			t.Fatal(err)
+		text := e.Payload
+		if packed, err := gzip.NewReader(bytes.NewReader(text)); err == nil { // a short record is not compressed
+			if text, err = io.ReadAll(packed); err != nil {
+				t.Fatal(err)
+			}
 		}
 		stored.Keeps(t, text, r)
 		for image, want := range map[string]Kind{"/vm/a": SharedStorage, "/dev/drbd0": ReplicatedStorage, "/scratch": LocalStorage} {

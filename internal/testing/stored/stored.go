@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -23,12 +24,16 @@ import (
 var files embed.FS
 
 // Each runs a subtest for each release, with a copy of that release's files in dir.
-func Each(t *testing.T, test func(t *testing.T, dir string)) {
-	releases, err := fs.Glob(files, "testdata/*")
-	if err != nil {
-		t.Fatal(err)
+func Each(t *testing.T, test func(t *testing.T, dir string)) { EachWith(t, "claim.json", test) }
+
+// EachWith is like Each, for the releases that have a file of that name.
+func EachWith(t *testing.T, name string, test func(t *testing.T, dir string)) {
+	found, err := fs.Glob(files, "testdata/*/"+name)
+	if len(found) == 0 {
+		t.Fatalf("no release has %s: %v", name, err)
 	}
-	for _, release := range releases {
+	for _, file := range found {
+		release := strings.TrimSuffix(file, "/"+name)
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			dir := t.TempDir()
 			sub, err := fs.Sub(files, release)
@@ -53,9 +58,9 @@ func Read(t *testing.T, dir, name string) []byte {
 	return text
 }
 
-// Decodes checks that the type T keeps all values of each release's JSON file of that name.
+// Decodes checks that the type T keeps all values of the JSON file of that name, from each release that has it.
 func Decodes[T any](t *testing.T, name string) {
-	Each(t, func(t *testing.T, dir string) {
+	EachWith(t, name, func(t *testing.T, dir string) {
 		var value T
 		text := Read(t, dir, name)
 		if err := json.Unmarshal(text, &value); err != nil {

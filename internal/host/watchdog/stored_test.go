@@ -1,0 +1,23 @@
+package watchdog
+
+import (
+	"fmt"
+	"testing"
+
+	"fangnetz/internal/testing/stored"
+)
+
+func TestFilesOfReleases(t *testing.T) {
+	stored.Decodes[request](t, "watchdog-request.json")
+	stored.Decodes[answer](t, "watchdog-reply.json")
+	stored.EachWith(t, "leases", func(t *testing.T, dir string) {
+		l, err := OpenLeases(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ringLease, device := l.Enforced()
+		if got := fmt.Sprint(l.Witness(), l.page.ring.Load(), ringLease, device); got != "2ns 3 4ns 5ns" {
+			t.Errorf("the page has %s; want 2, 3, 4 and 5 ns", got)
+		}
+	})
+}
