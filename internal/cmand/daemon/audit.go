@@ -133,7 +133,7 @@ func (a *auditor) amendAudit(ctx context.Context, change func(*cluster.Audit)) (
 	a.runOnLoop(ctx, func() []local.Effect {
 		change(&a.current)
 		m := a.core.Manager()
-		if m == nil || !m.SharesAudits() {
+		if m == nil {
 			return nil
 		}
 		if shared = a.current.Equal(a.sent) && a.current.Equal(m.Audits()[a.self]); shared {
@@ -157,10 +157,10 @@ func (a *auditor) awaitAudit(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// auditResults returns the members' audits. It returns nil while a member runs a release without them.
+// auditResults returns the members' audits. It returns nil until this node has joined.
 func (a *auditor) auditResults(ctx context.Context) (all audit.Results) {
 	a.query(ctx, func() {
-		if m := a.core.Manager(); m != nil && m.SharesAudits() {
+		if m := a.core.Manager(); m != nil {
 			all = m.Audits()
 		}
 	})

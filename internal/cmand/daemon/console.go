@@ -231,7 +231,7 @@ func (c *consoles) noteConsole(ctx context.Context, what string, r consoleRoute,
 	ctx, cancel := context.WithTimeoutCause(ctx, consoleNoteTime, errors.New("the history entry was not stored in time"))
 	defer cancel()
 	replicated := false
-	if !c.query(ctx, func() { m := c.core.Manager(); replicated = m != nil && m.Quorate && m.KnowsOtherTools() }) {
+	if !c.query(ctx, func() { m := c.core.Manager(); replicated = m != nil && m.Quorate }) {
 		return errStopping
 	}
 	if !replicated {

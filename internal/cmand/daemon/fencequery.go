@@ -82,7 +82,7 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 			known := m.Nodes[n.ID]
 			problem := fenceProblem(c, n, runs, known != nil && known.Watchdog != 0)
 			fault := ""
-			if m.SharesAudits() && f.core.View().Members.Has(n.ID) {
+			if f.core.View().Members.Has(n.ID) {
 				fault = fenceFault(c, n, runs)
 			}
 			last, checked := m.FenceProblem(n.ID)

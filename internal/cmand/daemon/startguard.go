@@ -86,7 +86,7 @@ func (g *startGuard) recordOverrides(ctx context.Context) {
 	defer cancel()
 	for _, o := range g.hook.Overrides() {
 		heard := false
-		g.query(ctx, func() { m := g.core.Manager(); heard = m != nil && m.Quorate && m.KnowsOtherTools() })
+		g.query(ctx, func() { m := g.core.Manager(); heard = m != nil && m.Quorate })
 		if !heard {
 			return
 		}

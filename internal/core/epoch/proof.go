@@ -14,7 +14,7 @@ type Check struct {
 	DiskRead   bool   `json:",omitempty"`
 	DiskEpoch  uint64 `json:",omitempty"`
 	DiskMissed uint64 `json:",omitempty"`
-	DiskSerial int64  `json:",omitempty" since:"13"`
+	DiskSerial int64  `json:",omitempty"`
 	Overridden bool   `json:",omitempty"` // cman_tool expected has overridden the check
 }
 

@@ -112,7 +112,7 @@ func (c *Core) movingDisk(service string) string {
 // announceBusy multicasts that a hold or a disk move has begun or ended. It does not compare with the manager's
 // state, which an undelivered report may still change.
 func (c *Core) announceBusy(service string) {
-	if m := c.replica.Manager(); m != nil && m.KnowsOtherTools() {
+	if m := c.replica.Manager(); m != nil {
 		c.multicast(rgmanager.BusyChanged{Node: c.local, Service: service, Reason: c.Busy(service)})
 	}
 }
@@ -135,7 +135,7 @@ func (c *Core) followBusy() {
 			continue
 		}
 		c.endHold(h.ID)
-		if m != nil && m.KnowsOtherTools() {
+		if m != nil {
 			c.multicast(rgmanager.Noted{Entry: cluster.Entry{Service: h.Service, What: "hold", By: h.By, From: c.local, Result: cluster.Warning,
 				Reason: "the hold has reached its time limit; its command is still running"}})
 		}

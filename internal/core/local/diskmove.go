@@ -122,7 +122,7 @@ func (c *Core) enterPhase(mv *diskMove, phase cluster.DiskMovePhase) {
 }
 
 func (c *Core) reportDiskMove(mv *diskMove) {
-	if m := c.replica.Manager(); m != nil && m.KnowsOtherTools() {
+	if m := c.replica.Manager(); m != nil {
 		mv.Problem = c.Conf().Secrets.Redact(mv.Problem)
 		c.multicast(rgmanager.DiskMoved{Service: mv.service, Move: mv.DiskMove})
 	}
@@ -138,7 +138,7 @@ func (c *Core) followDiskMoves(retry bool) {
 	for _, name := range slices.Sorted(maps.Keys(c.busy.moves)) {
 		mv, shown := c.busy.moves[name], m.DiskMove(name)
 		known := shown != nil && shown.ID == mv.ID
-		closed := known && !shown.Active() || m.Quorate && (!m.MayRunOn(name).Has(c.local) || !m.KnowsOtherTools())
+		closed := known && !shown.Active() || m.Quorate && (!m.MayRunOn(name).Has(c.local))
 		if closed && !mv.Active() {
 			delete(c.busy.moves, name)
 			continue

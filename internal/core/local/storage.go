@@ -80,7 +80,6 @@ func (c *Core) StorageDemand(now time.Time) cluster.StorageDemand {
 	}
 	demand.Leave = demand.Leave || m.StopsStorage(c.local)
 	demand.Wait, demand.Announced = m.StorageWait(c.local), m.Storage(c.local).DLM
-	demand.NoWatchdog = !m.WatchdogsReleaseLocks()
 	for _, id := range c.replica.Members() {
 		demand.Lockspaces = append(demand.Lockspaces, m.Storage(id).Lockspaces...)
 	}

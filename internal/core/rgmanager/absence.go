@@ -17,7 +17,7 @@ import (
 // MayHaveContinuedWithout reports whether the other nodes can have run the cluster without `stayed`, and left no
 // trace of it.
 func (m *Manager) MayHaveContinuedWithout(stayed cluster.NodeIDs) bool {
-	if m.protocol < featureAbsence || !m.conf.DisjointQuorums() || m.conf.QuorumDisk != nil {
+	if !m.conf.DisjointQuorums() || m.conf.QuorumDisk != nil {
 		return false
 	}
 	others := slices.DeleteFunc(slices.Clone(m.nodeIDs()), stayed.Has)
@@ -29,7 +29,7 @@ func (m *Manager) MayHaveContinuedWithout(stayed cluster.NodeIDs) bool {
 // corosync membership. A new quorum cannot tell when the nodes went offline, and passes all nodes.
 func (m *Manager) timeAbsences(wasOnline cluster.NodeIDs) {
 	offline := m.nodesWhere(func(n *node) bool { return !n.Online })
-	if m.protocol < featureAbsence || !m.quorumView().ProvesByRoster() || !m.conf.CouldFormQuorum(offline) {
+	if !m.quorumView().ProvesByRoster() || !m.conf.CouldFormQuorum(offline) {
 		return
 	}
 	for _, id := range offline {
@@ -48,7 +48,7 @@ func (m *Manager) MayResumeUnaware() bool {
 // noteLapse maintains LapsedInPlace. `hadQuorum` is the value of Quorate before the view.
 func (m *Manager) noteLapse(ev View, hadQuorum bool) {
 	lapsed := m.LapsedInPlace || ev.Lapsed && hadQuorum && slices.ContainsFunc(m.order, m.mayRunOnMember)
-	m.LapsedInPlace = lapsed && ev.Quorate && !m.Quorate && m.protocol >= featureAbsence
+	m.LapsedInPlace = lapsed && ev.Quorate && !m.Quorate
 }
 
 func (m *Manager) mayRunOnMember(s *service) bool {

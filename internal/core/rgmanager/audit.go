@@ -9,9 +9,6 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// featureAudit is the protocol version from which the members share their audits and the faults of single fence devices.
-const featureAudit = 13
-
 // Audited replaces the audit of a node.
 type Audited struct {
 	Node  cluster.NodeID
@@ -20,9 +17,6 @@ type Audited struct {
 
 func (Audited) kind() string { return "audit" }
 
-// Since returns the protocol version that introduced the event.
-func (Audited) Since() int { return featureAudit }
-
 func (e Audited) String() string { return fmt.Sprintf("audit by %d", e.Node) }
 
 func (m *Manager) storeTestResults(ev Event) {
@@ -30,25 +24,7 @@ func (m *Manager) storeTestResults(ev Event) {
 	case FenceChecked:
 		m.fenceChecked(ev)
 	case Audited:
-		if m.SharesAudits() {
-			m.node(ev.Node).Audit = &ev.Audit
-		}
-	}
-}
-
-// SharesAudits reports whether all members know the event Audited.
-func (m *Manager) SharesAudits() bool { return m.protocol >= featureAudit }
-
-// downgradeAudits forgets what an older member cannot hold.
-func (m *Manager) downgradeAudits() {
-	if m.SharesAudits() {
-		return
-	}
-	for _, id := range m.nodeIDs() {
-		n := m.node(id)
-		if n.Audit = nil; n.FenceCheck != nil {
-			n.FenceCheck.Fault = ""
-		}
+		m.node(ev.Node).Audit = &ev.Audit
 	}
 }
 
@@ -107,8 +83,6 @@ func (m *Manager) FenceTestObstacle(tester cluster.NodeID) string {
 		return "a single node is never fenced"
 	case !m.Quorate:
 		return "the cluster has no quorum"
-	case !m.SharesAudits():
-		return "a member runs an older release"
 	case m.inMaintenance() || m.Rolling.active() != nil:
 		return "maintenance mode or a rolling reboot is in progress"
 	case m.EnabledService() != "":

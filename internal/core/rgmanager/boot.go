@@ -24,9 +24,6 @@ type GuestReady struct {
 func (GuestReady) kind() string     { return "guest ready" }
 func (e GuestReady) String() string { return fmt.Sprintf("ready %s on %d", e.Service, e.Node) }
 
-// Since returns the event's protocol version.
-func (GuestReady) Since() int { return featureGuests }
-
 func (s *service) booting() bool { return s.Boot.On != 0 && s.startedOn(s.Boot.On) }
 
 // hasReadiness reports whether a VM is ready later than it is started.
@@ -44,7 +41,7 @@ func (m *Manager) AwaitedReady(name string) (GuestReady, bool) {
 
 // beginBoot is called when a start has succeeded.
 func (m *Manager) beginBoot(s *service) {
-	if m.KnowsGuests() && s.hasReadiness() && !s.Turn.Over {
+	if s.hasReadiness() && !s.Turn.Over {
 		s.Boot = boot{On: s.Owner, Start: s.LastOp}
 	}
 }
@@ -52,7 +49,7 @@ func (m *Manager) beginBoot(s *service) {
 // followBoot ends the boot of a VM that has stopped or moved, and begins the delay of one that has no condition.
 func (m *Manager) followBoot(s *service) {
 	switch {
-	case !s.booting() || !m.KnowsGuests():
+	case !s.booting():
 		m.endBoot(s)
 	case s.Boot.Delay == (Op{}) && !s.guest().ProbesReady():
 		m.delayReadiness(s)

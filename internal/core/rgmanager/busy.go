@@ -14,9 +14,6 @@ import (
 // The owner reports it in BusyChanged, and refuses a move that has overtaken the report with Done.Busy. A busy VM
 // has no job, so it is checked and recovered like any other.
 
-// featureOtherTools is the protocol version of busy VMs, disk moves, the start guard and emigrated VMs.
-const featureOtherTools = 13
-
 var (
 	whyBusy            = reason.Define("busy", "the VM is busy: {0}")
 	whyReturnsWhenIdle = reason.Define("returns-when-idle", "will move back when it is no longer busy: {0}")
@@ -31,9 +28,6 @@ type BusyChanged struct {
 
 func (BusyChanged) kind() string { return "busy" }
 
-// Since returns the event's protocol version.
-func (BusyChanged) Since() int { return featureOtherTools }
-
 func (e BusyChanged) String() string {
 	if e.Reason == "" {
 		return fmt.Sprintf("idle %s on %d", e.Service, e.Node)
@@ -41,13 +35,10 @@ func (e BusyChanged) String() string {
 	return fmt.Sprintf("busy %s on %d: %s", e.Service, e.Node, e.Reason)
 }
 
-// KnowsOtherTools reports whether all members understand the events of holds, disk moves and the start guard.
-func (m *Manager) KnowsOtherTools() bool { return m.protocol >= featureOtherTools }
-
 // AwaitsBusy reports whether an event would change the state.
 func (m *Manager) AwaitsBusy(ev BusyChanged) bool {
 	s := m.Services[ev.Service]
-	return m.KnowsOtherTools() && s != nil && s.startedOn(ev.Node) && s.Busy != ev.Reason
+	return s != nil && s.startedOn(ev.Node) && s.Busy != ev.Reason
 }
 
 func (s *service) startedOn(id cluster.NodeID) bool {
@@ -97,7 +88,7 @@ func (m *Manager) yieldsToBusy(s *service, j *job) bool {
 // The move stays due.
 func (m *Manager) postpone(s *service, ev Done) bool {
 	j := s.Job
-	if ev.Busy == "" || j.Request != nil || !m.KnowsOtherTools() {
+	if ev.Busy == "" || j.Request != nil {
 		return false
 	}
 	if j.Phase == migrating {
@@ -168,22 +159,5 @@ func (m *Manager) limitShutdownWait(id cluster.NodeID) {
 	}
 	if !m.timerRuns(busyLeaveTimer, id) {
 		m.startTimer(min(m.conf.BusyTimeout, cmp.Or(m.evacuationLimit(m.node(id)), limit)/2), busyLeaveTimer, id)
-	}
-}
-
-// forgetOtherTools clears the state that a member with an older release does not know.
-func (m *Manager) forgetOtherTools() {
-	for id, n := range m.allNodes {
-		m.stopTimer(busyDrainTimer, id)
-		m.stopTimer(busyLeaveTimer, id)
-		if n.BusyOver = false; n.Drain != nil {
-			n.Drain.BusyOver = false
-		}
-	}
-	for _, s := range m.order {
-		s.endBusy()
-		if s.DiskMove, s.Emigration = nil, ""; s.Job != nil {
-			s.Job.Emigrated, s.Job.DiskUser = false, ""
-		}
 	}
 }

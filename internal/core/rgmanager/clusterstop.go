@@ -52,15 +52,12 @@ func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
 // AsksForDevice reports whether a member owes a report of the quorum device.
 func (m *Manager) AsksForDevice(id cluster.NodeID) bool { return m.node(id).DeviceUnreported }
 
-// featureDeviceRecheck is the protocol version from which an earlier report of a lost device stops no cluster.
-const featureDeviceRecheck = 13
-
 // recheckDevice asks the staying nodes to report the quorum device again, if their earlier reports would stop the
 // whole cluster.
 func (m *Manager) recheckDevice() {
 	staying := m.nodesWhere((*node).mayStay)
 	deviceDecides := !m.quorateAlone(staying) && m.conf.Tally(staying, staying, m.ExpectedOverride).Enough()
-	if m.protocol < featureDeviceRecheck || m.Stopping || !deviceDecides {
+	if m.Stopping || !deviceDecides {
 		return
 	}
 	for _, id := range staying {
@@ -205,7 +202,7 @@ func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 	goes := func(o *service) bool {
 		return slices.ContainsFunc(o.MayRun, func(on cluster.NodeID) bool { return m.Empties(on) && m.mustStop(o, on) })
 	}
-	if m.KnowsGuests() && len(m.sequenced) > 0 {
+	if len(m.sequenced) > 0 {
 		if slices.ContainsFunc(s.successors, func(o *service) bool { return !m.storageHangs(o) && goes(o) }) {
 			return true
 		}

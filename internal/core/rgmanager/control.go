@@ -12,8 +12,7 @@ import (
 // a shutdown.
 
 var (
-	whyForcedOff   = reason.Define("forced-off", "{0} has forced the VM off")
-	whyOlderMember = reason.Define("older-member", "a node with an older release has joined; check the VM with clustat")
+	whyForcedOff = reason.Define("forced-off", "{0} has forced the VM off")
 )
 
 // Control resets, pauses or resumes a guest. The node answers with Done.
@@ -28,14 +27,6 @@ type Control struct {
 func (a Control) Node() cluster.NodeID { return a.On }
 func (a Control) String() string       { return fmt.Sprintf("%s %s on %d", a.Verb, a.Service, a.On) }
 
-// Since returns the protocol version of the request's verb, or 0 if all versions have it.
-func (r Request) Since() int {
-	if r.Verb.ControlsGuest() {
-		return featureGuests
-	}
-	return 0
-}
-
 // turnsOff reports whether a request leaves its service stopped.
 func (r Request) turnsOff() bool {
 	return r.Verb == cluster.Stop || r.Verb == cluster.Disable || r.Verb == cluster.ForceOff
@@ -43,7 +34,7 @@ func (r Request) turnsOff() bool {
 
 // controls reports whether a request presses a button of a VM. Other services have none.
 func (m *Manager) controls(r Request, s *service) bool {
-	return m.KnowsGuests() && r.Verb.ControlsGuest() && s.conf.VM != nil
+	return r.Verb.ControlsGuest() && s.conf.VM != nil
 }
 
 func (m *Manager) planControl(r Request, s *service) (*job, cluster.Result) {
@@ -93,7 +84,7 @@ func (m *Manager) controlOn(s *service) {
 func (m *Manager) controlled(s *service, ev Done) {
 	verb := s.Job.Request.Verb
 	mayBeWakingUp := !ev.Unstarted && (verb == cluster.Reset || verb == cluster.Resume)
-	if mayBeWakingUp && m.KnowsGuests() {
+	if mayBeWakingUp {
 		s.ProgramExcusedUntil = m.Now + s.conf.VM.StartTimeout.Milliseconds()
 	}
 	if ev.Error != "" {

@@ -27,9 +27,7 @@ func (m *Manager) dependants(name string) {
 	for _, s := range m.dependent {
 		if s.conf.Depend == name && m.dependencyMet(s) {
 			m.consider(s, online)
-			if !m.begin12(s, m.returnMove) {
-				m.prompt(s)
-			}
+			m.prompt(s)
 		}
 	}
 }

@@ -18,9 +18,6 @@ type DiskMoved struct {
 
 func (DiskMoved) kind() string { return "disk moved" }
 
-// Since returns the event's protocol version.
-func (DiskMoved) Since() int { return featureOtherTools }
-
 func (e DiskMoved) String() string {
 	return fmt.Sprintf("disk move of %s on %d: %s%s", e.Service, e.Move.Node, e.Move.Phase, failure(e.Move.Problem))
 }

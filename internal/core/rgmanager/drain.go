@@ -55,10 +55,8 @@ func (m *Manager) pursue(r Request) {
 		}
 	}
 	if drained {
-		m.pursue12(m.drainMove)
 		return
 	}
-	m.pursue12(m.returnMove)
 	m.evaluate()
 	m.failback(id)
 }
@@ -98,7 +96,7 @@ type drain struct {
 	// Overdue is set when the requests have waited joinTime for a joining member.
 	Overdue bool `json:",omitempty"`
 	// BusyOver is set when the requests have waited busy_timeout for busy VMs.
-	BusyOver bool `json:",omitempty" since:"13"`
+	BusyOver bool `json:",omitempty"`
 }
 
 // requests returns the requests that wait for a reply. d may be nil.

@@ -29,9 +29,6 @@ func (m *Manager) setEmigration(s *service, e emigration) {
 
 // noteOutsiders keeps what a node's answer to a search says about guests that the cluster does not control.
 func (m *Manager) noteOutsiders(s *service, id cluster.NodeID, seen FindResult) {
-	if !m.KnowsOtherTools() {
-		return
-	}
 	j := s.Job
 	j.Emigrated = j.Emigrated || seen.Emigrated && m.holder(s.name) == id
 	if seen.DiskUser != "" {
@@ -55,5 +52,5 @@ func (m *Manager) concludeEmigration(s *service) {
 func (m *Manager) MissesEmigration(name string) bool {
 	s := m.Services[name]
 	unwatched := s != nil && s.Job == nil && (s.Frozen || m.inMaintenance())
-	return unwatched && m.KnowsOtherTools() && s.State == cluster.Started && s.Emigration == ""
+	return unwatched && s.State == cluster.Started && s.Emigration == ""
 }

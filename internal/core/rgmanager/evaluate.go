@@ -115,7 +115,7 @@ func (m *Manager) considerRivals(s *service) {
 // startRivals is called when a job of s has ended. It starts the services that the exclusive rule has kept off a node
 // that s may have left. A service that an administrator has stopped stays stopped.
 func (m *Manager) startRivals(s *service) {
-	if m.protocol < featureExclusiveFallback || len(m.exclusive) == 0 || s.Job != nil {
+	if len(m.exclusive) == 0 || s.Job != nil {
 		return
 	}
 	m.considerThose(func(o *service) bool { return s.rivals(o) && m.startOwed(o) })

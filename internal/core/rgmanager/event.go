@@ -98,7 +98,7 @@ type (
 		// is unchanged.
 		Unstarted bool `json:",omitempty"`
 		// Busy is set if the operation has not begun because the VM is busy, and says with what.
-		Busy string `json:",omitempty" since:"13"`
+		Busy string `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 		Quiet   bool                     `json:",omitempty"` // part of an endless retry, so not logged
@@ -131,7 +131,7 @@ type (
 		// LeftOff is set if the agent has run only the power-off half of a reboot. See Fence.Split.
 		LeftOff bool `json:",omitempty"`
 		// Witnessed is set if the witness has ended the method. See Fence.Witness.
-		Witnessed bool `json:",omitempty" since:"13"`
+		Witnessed bool `json:",omitempty"`
 		// FenceNode is set if an administrator ran fence_node. Op is then zero.
 		FenceNode *ManualFence `json:"ByHand,omitempty"`
 	}
@@ -182,7 +182,7 @@ type (
 		// ProgramFailed is set if the VM is running but its status_program has failed.
 		ProgramFailed bool `json:",omitempty"`
 		// ByGuest is set if the guest has powered itself off.
-		ByGuest bool `json:",omitempty" since:"13"`
+		ByGuest bool `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
@@ -194,7 +194,7 @@ type (
 		At        Time
 		Service   string
 		Running   bool
-		Emigrated bool `json:",omitempty" since:"13"` // as in FindResult
+		Emigrated bool `json:",omitempty"` // as in FindResult
 	}
 
 	// Partial reports that a service is running without some failed non-critical resources, or that all
@@ -265,11 +265,11 @@ type FindResult struct {
 	Error      string `json:",omitempty"` // why the node could not determine whether the service runs
 	Defined    bool   `json:"-"`          // libvirt has a definition; only the sender's daemon uses this
 	// Starting qualifies Running: libvirt is starting the domain, perhaps only to receive a migration.
-	Starting bool `json:",omitempty" since:"13"`
+	Starting bool `json:",omitempty"`
 	// Emigrated is set if the VM's last run on the node ended with a migration that cmand did not make.
-	Emigrated bool `json:",omitempty" since:"13"`
+	Emigrated bool `json:",omitempty"`
 	// DiskUser names an unmanaged guest on the node that has the VM's UUID or one of its disks.
-	DiskUser string `json:",omitempty" since:"13"`
+	DiskUser string `json:",omitempty"`
 }
 
 // Definition is the libvirt XML of a VM, as read on one node.

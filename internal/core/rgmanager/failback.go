@@ -15,7 +15,7 @@ func (m *Manager) failback(id cluster.NodeID) {
 func (m *Manager) offerNode(s *service, id cluster.NodeID) {
 	if s.Job != nil {
 		s.Job.deferOffer(id)
-	} else if !m.failback12(s, id) {
+	} else {
 		m.promptOffers(s, cluster.NodeIDs{id})
 	}
 }

@@ -34,14 +34,6 @@ type Impaired struct {
 
 func (Impaired) kind() string { return "impaired" }
 
-// Since returns the protocol version of the fault, or 0 if all versions have it.
-func (e Impaired) Since() int {
-	if e.Fault == cluster.FaultHung {
-		return featureGuests
-	}
-	return 0
-}
-
 func (e Impaired) String() string {
 	if e.Fault == "" {
 		return fmt.Sprintf("working %s on %d", e.Service, e.Node)
@@ -205,7 +197,7 @@ func (m *Manager) faultTimedOut(s *service) {
 		m.begin(s, m.remedyJob(s, job{Kind: stop, Origin: s.MayRun[0], Why: reason.New(whyStopRepeated)}))
 	case r == restartGuest:
 		m.begin(s, m.remedyJob(s, job{Kind: recovery, Origin: s.Owner, Hung: m.hangs(s), Why: reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)}))
-	case !m.begin12(s, m.faultMove):
+	default:
 		m.prompt(s).fault = true
 	}
 }

@@ -149,7 +149,7 @@ func (m *Manager) mayStillWork(s *service) string {
 	switch {
 	case s.Impairment.Active:
 		return "keeps working"
-	case m.protocol >= featureIdleGuests && !m.hasProblem(s, s.Owner, confirmed):
+	case !m.hasProblem(s, s.Owner, confirmed):
 		return "shows no failure"
 	}
 	return ""
@@ -204,7 +204,7 @@ func (m *Manager) evict(id cluster.NodeID) {
 	m.addHistory(cluster.Entry{What: "evict", From: by, To: id, Reason: why})
 	for _, s := range m.order {
 		endsToo := s.name != c.For && s.hasGuest() && s.MayRun.Has(id)
-		if endsToo && m.protocol >= featureIdleGuests {
+		if endsToo {
 			m.addHistory(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: "ends with its node; " + why})
 		}
 	}

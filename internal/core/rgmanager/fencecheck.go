@@ -14,7 +14,7 @@ type FenceChecked struct {
 	// means that one method passed.
 	Problems map[cluster.NodeID]string
 	// Faults describes a faulty device of each node in Problems that has one, even if another method has passed.
-	Faults map[cluster.NodeID]string `json:",omitempty" since:"13"`
+	Faults map[cluster.NodeID]string `json:",omitempty"`
 }
 
 func (FenceChecked) kind() string { return "fence-check" }
@@ -28,7 +28,7 @@ type fenceCheck struct {
 	Problem string `json:",omitempty"`
 	By      cluster.NodeID
 	At      Time
-	Fault   string `json:",omitempty" since:"13"`
+	Fault   string `json:",omitempty"`
 }
 
 // fenceCheckOverlap is how long, in milliseconds, failed checks by other members are ignored after one
@@ -45,7 +45,7 @@ func (m *Manager) fenceChecked(ev FenceChecked) {
 		if victim != ev.Node && (problem == "" || !otherSucceeded) {
 			n.FenceCheck = &fenceCheck{Problem: problem, By: ev.Node, At: m.Now}
 		}
-		if victim != ev.Node && m.SharesAudits() { // the other member's success may precede a change of the device
+		if victim != ev.Node { // the other member's success may precede a change of the device
 			n.FenceCheck.Fault = ev.Faults[victim]
 		}
 	}

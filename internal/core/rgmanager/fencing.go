@@ -98,7 +98,7 @@ func (m *Manager) abandonNode(id cluster.NodeID) {
 			if k == disable || k == remove { // the service must not be recovered elsewhere
 				m.disown(s, cmp.Or(s.Owner, s.LastOwner), cluster.Disabled)
 			}
-			if k == disable && s.MayRun.Has(id) && m.protocol >= featureStopOwed {
+			if k == disable && s.MayRun.Has(id) {
 				m.setWant(s, wantStopped)
 			}
 			if k == remove { // a configuration update may add the service again
@@ -192,7 +192,7 @@ func (m *Manager) acknowledged(ev Acknowledged) {
 			Problem: "node " + m.nodeName(ev.Node) + " is not waiting to be fenced"})
 		return
 	}
-	if m.protocol >= featureRefuseAck && m.foundRunning(ev.Node) {
+	if m.foundRunning(ev.Node) {
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.InvalidOperation, Problem: "node " + m.nodeName(ev.Node) +
 			" was running when it was last asked; if you have just powered it off, try again in half a minute"})
 		return
@@ -256,7 +256,6 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 		m.ruleOutOrphan(name, id, knownDown)
 	}
 	m.evaluate()
-	m.afterFencing12()
 }
 
 // clearOwner records that a service is not running on a node. If the node owned the service and no job is

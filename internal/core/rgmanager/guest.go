@@ -2,20 +2,13 @@ package rgmanager
 
 import (
 	"fmt"
-	"slices"
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
-// featureGuests is the protocol version of start orders, hung guests, guest_shutdown and the requests of control.go.
-const featureGuests = 13
-
 var whyGuestShutdown = reason.Define("guest-shutdown", "the guest has shut itself down, and guest_shutdown is disable")
-
-// KnowsGuests reports whether all members understand the events about the inside of a VM.
-func (m *Manager) KnowsGuests() bool { return m.protocol >= featureGuests }
 
 // guest returns the guest attributes of a service. A snapshot lacks those of a removed service.
 func (s *service) guest() conf.Guest {
@@ -37,9 +30,6 @@ func (AgentChanged) kind() string { return "agent" }
 func (e AgentChanged) String() string {
 	return fmt.Sprintf("agent of %s on %d: %s", e.Service, e.Node, e.State)
 }
-
-// Since returns the event's protocol version.
-func (AgentChanged) Since() int { return featureGuests }
 
 // applyGuests is Manager.apply for the reports about what the guests do.
 func (m *Manager) applyGuests(ev Event) {
@@ -70,7 +60,7 @@ func (m *Manager) ProbedGuests(id cluster.NodeID) (names []string) {
 // WatchesHeartbeat reports whether a node must ping the agent of a VM now.
 func (m *Manager) WatchesHeartbeat(name string, id cluster.NodeID) bool {
 	s := m.Services[name]
-	configured := s != nil && m.KnowsGuests() && s.guest().Heartbeat
+	configured := s != nil && s.guest().Heartbeat
 	return configured && s.startedOn(id) && m.unattended(s)
 }
 
@@ -86,27 +76,6 @@ func (m *Manager) hangs(s *service) bool {
 // the shutdown may have come from the host.
 func (m *Manager) staysOff(s *service, ev Broken) bool {
 	ownStop := m.Stopping || m.node(ev.Node).leaves()
-	wanted := m.KnowsGuests() && ev.ByGuest && s.guest().StaysOff
+	wanted := ev.ByGuest && s.guest().StaysOff
 	return wanted && !ownStop && len(s.MayRun) == 1
-}
-
-// forgetGuests clears the state that a member with an older release does not know. Manager.followStartOrder
-// ends the waits and their timers.
-func (m *Manager) forgetGuests() {
-	for _, s := range m.order {
-		if s.Agent, s.ProgramExcusedUntil = "", 0; s.Impairment.Fault == cluster.FaultHung {
-			s.Impairment = impairment{}
-		}
-		for _, r := range s.Queue {
-			if r.Verb.ControlsGuest() {
-				m.replyNow(&r, cluster.TryAgain, 0, reason.New(whyOlderMember).String())
-			}
-		}
-		s.Queue = slices.DeleteFunc(s.Queue, func(r Request) bool { return r.Verb.ControlsGuest() })
-		if j := s.Job; j != nil {
-			if j.Waited, j.Hung, j.Forced = false, false, false; j.Kind == control {
-				m.interrupt(s, reason.New(whyOlderMember))
-			}
-		}
-	}
 }

@@ -180,7 +180,6 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 			m.consider(s, online)
 		}
 		m.retryMove(s)
-		m.begin12(s, m.drainMove)
 		m.offerNode(s, ev.Node)
 	}
 }

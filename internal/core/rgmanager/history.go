@@ -78,9 +78,6 @@ func (e Noted) String() string {
 	return fmt.Sprintf("noted %s of %s on %d", e.Entry.What, e.Entry.Service, e.Entry.From)
 }
 
-// Since returns the event's protocol version.
-func (Noted) Since() int { return featureOtherTools }
-
 func (m *Manager) noted(ev Noted) {
 	if m.addHistory(ev.Entry); ev.ID != "" {
 		m.do(Reply{On: ev.Entry.From, ID: ev.ID})

@@ -89,7 +89,7 @@ func (m *Manager) fenceAtStartup(id cluster.NodeID) {
 // report either node off, so a pair without one is not made to wait for that.
 func (m *Manager) mayRunAlone(id cluster.NodeID) bool {
 	switchesPower := func(method conf.FenceMethod) bool { return !m.fabric(method) && !m.selfFencing(method) }
-	mayTakeOver := m.protocol >= featureLateTakeover && m.formsUnproven() && slices.ContainsFunc(m.methods(id), switchesPower)
+	mayTakeOver := m.formsUnproven() && slices.ContainsFunc(m.methods(id), switchesPower)
 	return m.anyLastKnown(func(r LastKnown) bool { return r.leftRunning(id) || mayTakeOver && r.wasAway() })
 }
 

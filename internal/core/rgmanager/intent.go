@@ -33,8 +33,8 @@ type serviceIntent struct {
 	Want        want           `json:",omitempty"`
 	Frozen      bool           `json:",omitempty"`
 	UnmanagedOn cluster.NodeID `json:",omitempty"`
-	Emigration  emigration     `json:",omitempty" since:"13"`
-	StopOwed    bool           `json:",omitempty" since:"13"` // Want stands for wantStopped
+	Emigration  emigration     `json:",omitempty"`
+	StopOwed    bool           `json:",omitempty"` // Want stands for wantStopped
 }
 
 // want specifies whether a service should run.
@@ -128,10 +128,8 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	for _, s := range m.order {
 		of := i.Services[s.name]
 		s.wanted = wanted{Want: of.Want, Frozen: of.Frozen, UnmanagedOn: of.UnmanagedOn}
-		if m.KnowsOtherTools() {
-			s.Emigration = of.Emigration
-		}
-		if of.StopOwed && m.protocol >= featureStopOwed {
+		s.Emigration = of.Emigration
+		if of.StopOwed {
 			s.Want = wantStopped
 		}
 	}

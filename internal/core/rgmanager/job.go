@@ -77,12 +77,12 @@ type job struct {
 	// fault_timeout.
 	Remedy bool `json:",omitempty"`
 	// Hung is set if that fault is cluster.FaultHung.
-	Hung bool `json:",omitempty" since:"13"`
+	Hung bool `json:",omitempty"`
 	// Forced is set in the disable of clusvcadm --force-off.
-	Forced bool `json:",omitempty" since:"13"`
+	Forced bool `json:",omitempty"`
 	// Awaits lists the predecessors for which the queued start waits. Waited stays set, because a job waits only once.
-	Awaits []string `json:",omitempty" since:"13"`
-	Waited bool     `json:",omitempty" since:"13"`
+	Awaits []string `json:",omitempty"`
+	Waited bool     `json:",omitempty"`
 
 	Began Time
 	// From is the service's owner when the job began.
@@ -114,8 +114,8 @@ type job struct {
 	// before. It is only used in a job of kind look.
 	AlreadyReported bool `json:",omitempty"`
 	// Emigrated and DiskUser summarize those fields of the answers in the phase finding. See FindResult.
-	Emigrated bool   `json:",omitempty" since:"13"`
-	DiskUser  string `json:",omitempty" since:"13"`
+	Emigrated bool   `json:",omitempty"`
+	DiskUser  string `json:",omitempty"`
 
 	// postponed is set as the job ends, if it has found the VM busy.
 	postponed bool
@@ -275,7 +275,7 @@ func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
 	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
 	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j),
-		IfIdle: m.KnowsOtherTools() && m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced})
+		IfIdle: m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced})
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s, %s on %d", j.Kind, j.Phase, j.Node) }

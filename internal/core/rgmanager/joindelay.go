@@ -9,9 +9,6 @@ import (
 // post_join_delay gives a booting node time to join. It is not spent on a node that the members saw fail, and it is
 // not spent twice by a node that has already waited for the witness.
 
-// featureJoinDelay is the protocol version from which startup fencing may begin before post_join_delay has passed.
-const featureJoinDelay = 13
-
 // linkSkew allows for the ports of a restarted switch, which do not all return at the same moment.
 const linkSkew = 10 * time.Second
 
@@ -42,7 +39,7 @@ func (m *Manager) noteJoins(ev View) {
 			m.JoinedAt = 0
 		}
 	}
-	if ev.Lapsed || m.protocol < featureJoinDelay {
+	if ev.Lapsed {
 		m.JoinedAt = 0
 		for _, n := range m.allNodes {
 			n.SeenToFail = false
@@ -52,7 +49,7 @@ func (m *Manager) noteJoins(ev View) {
 
 // dateJoin sets state.JoinedAt from the first timestamp after a join, because a view carries no time.
 func (m *Manager) dateJoin() {
-	if m.JoinedAt == 0 && m.protocol >= featureJoinDelay && m.conf.HasWitness() {
+	if m.JoinedAt == 0 && m.conf.HasWitness() {
 		m.JoinedAt = m.Now
 	}
 }

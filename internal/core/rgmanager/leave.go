@@ -37,7 +37,7 @@ func (m *Manager) beginLeave(ev Leaving) {
 	m.forgetVacated(ev.Node)
 	m.recheckDevice()
 	if ev.HostShutdown {
-		n.Policy, n.HostShutdown = m.conf.ShutdownPolicy, m.protocol >= featureFrozenGuests
+		n.Policy, n.HostShutdown = m.conf.ShutdownPolicy, true
 	}
 	if n.Policy == conf.ShutdownMigrate {
 		n.Until = m.Now + m.conf.ShutdownTimeout.Milliseconds()
@@ -121,9 +121,7 @@ func (m *Manager) vacate(s *service) {
 		}
 		online := m.eligible()
 		if _, ok := m.bestTarget(s, online, online); ok {
-			if !m.begin12(s, m.shutdownMove) {
-				m.reconcileMove(s, prompts{shutdown: true})
-			}
+			m.reconcileMove(s, prompts{shutdown: true})
 			return
 		}
 	}
@@ -186,7 +184,7 @@ func (m *Manager) evacuationOver(id cluster.NodeID) {
 		m.startTimer(min(m.conf.ShutdownTimeout, m.evacuationLimit(n)), evacuateTimer, id)
 		return
 	}
-	n.Policy, n.BusyOver = "", m.KnowsOtherTools()
+	n.Policy, n.BusyOver = "", true
 	for _, s := range m.order {
 		if j := s.Job; j != nil && j.Kind == migrate && j.Phase == queued && s.Owner == id {
 			j.addReason(reason.New(whyShutdownTimeout, m.nodeName(id)))

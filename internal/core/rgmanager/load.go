@@ -11,9 +11,6 @@ import (
 // While <rm balance> is set, each node reports its CPU use once a minute. This file keeps and shows those figures,
 // and balance.go decides from them.
 
-// featureBalance is the protocol version of balancing by load.
-const featureBalance = 13
-
 // LoadSampled reports the CPU use of a node and its VMs.
 type LoadSampled struct {
 	Node cluster.NodeID
@@ -25,9 +22,6 @@ func (LoadSampled) kind() string { return "load" }
 func (e LoadSampled) String() string {
 	return fmt.Sprintf("load on %d: %g of %g CPUs", e.Node, e.Used.CPUs(), e.Capacity.CPUs())
 }
-
-// Since returns the event's protocol version.
-func (LoadSampled) Since() int { return featureBalance }
 
 // nodeLoad is a node's part of the balancer's state.
 type nodeLoad struct {
@@ -47,7 +41,7 @@ type vmLoad struct {
 }
 
 // WantsLoad reports whether the nodes must report their load.
-func (m *Manager) WantsLoad() bool { return m.protocol >= featureBalance && m.conf.Balance.Mode != "" }
+func (m *Manager) WantsLoad() bool { return m.conf.Balance.Mode != "" }
 
 // followBalanceMode creates the balancer's state, or deletes all of it.
 func (m *Manager) followBalanceMode() {

@@ -232,7 +232,7 @@ func (m *Manager) found(ev Found) {
 		switch {
 		case seen.Error != "":
 			j.Unknown = j.Unknown.With(ev.Node)
-		case seen.Starting && m.KnowsOtherTools():
+		case seen.Starting:
 			j.Unknown = j.Unknown.With(ev.Node)
 			s.suspect(ev.Node)
 		case seen.Running:

@@ -205,7 +205,6 @@ func (m *Manager) apply(ev Event) {
 	switch ev := ev.(type) {
 	case View:
 		m.membership(ev)
-		m.downgradePlan()
 		m.markUnlisted()
 		m.updateWatchdogs()
 	case Request:
@@ -282,7 +281,7 @@ func (m *Manager) apply(ev Event) {
 	}
 }
 
-// applyOtherTools is Manager.apply for the events of featureOtherTools.
+// applyOtherTools is Manager.apply for the events of holds, disk moves and the start guard.
 func (m *Manager) applyOtherTools(ev Event) {
 	switch ev := ev.(type) {
 	case BusyChanged:

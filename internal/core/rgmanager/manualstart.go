@@ -27,9 +27,6 @@ func (e ManualStart) String() string {
 	return fmt.Sprintf("manual start of %s on %d", e.Service, e.From)
 }
 
-// Since returns the event's protocol version.
-func (ManualStart) Since() int { return featureOtherTools }
-
 func (m *Manager) manualStart(ev ManualStart) {
 	s := m.Services[ev.Service]
 	r := Request{ID: ev.ID, From: ev.From, Target: ev.From, Verb: "manual-start", Service: ev.Service}

@@ -127,7 +127,7 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 				m.setNodeState(id, down)
 			} else {
 				m.setNodeState(id, unknown)
-				n.SeenToFail = !clean && !ev.Lapsed && m.protocol >= featureJoinDelay
+				n.SeenToFail = !clean && !ev.Lapsed
 			}
 		}
 		if up && !n.isMember() {
@@ -270,21 +270,13 @@ func (m *Manager) form(superseded bool) {
 
 var whyOutcomeUnknown = reason.Define("outcome-unknown", "this node lost quorum, so the result is unknown; check clustat on a node that has quorum")
 
-// interruptedResult returns the result of the work that a loss of quorum interrupts. It is no refusal, because the
-// other nodes have accepted the same requests and may complete them.
-func (m *Manager) interruptedResult() (cluster.Result, reason.Reason) {
-	if m.protocol < featureUnknownResult {
-		return cluster.NoQuorum, reason.Reason{}
-	}
-	return cluster.TryAgain, reason.New(whyOutcomeUnknown)
-}
-
 // forgetQuorum aborts all work after quorum is lost. If `stop` is set, every member immediately stops the
 // services that it may be running. The flag is not set in maintenance mode, or if a new quorum already
 // exists. A stop in progress on a leaving node may finish normally, because that node waits for nothing
 // else.
 func (m *Manager) forgetQuorum(stop bool) {
-	result, why := m.interruptedResult()
+	// This result is no refusal, because the other nodes have accepted the same requests and may complete them.
+	result, why := cluster.TryAgain, reason.New(whyOutcomeUnknown)
 	if u := m.Update; u != nil && u.Active { // the update is already active on some nodes
 		for _, id := range u.Waiting {
 			u.Errors[id] = reason.New(whyUpdateUnconfirmed)
@@ -314,7 +306,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 		if j := s.Job; j != nil && j.Phase == stopping && m.node(j.Node).leaves() {
 			ending = j.Node
 		}
-		if s.Job != nil && !why.IsZero() {
+		if s.Job != nil {
 			s.Job.addReason(why)
 		}
 		m.abandon(s, result)

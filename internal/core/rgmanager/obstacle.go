@@ -93,7 +93,7 @@ func (m *Manager) clusterObstacles(id cluster.NodeID) (list obstacles) {
 func (m *Manager) quorumCost(id cluster.NodeID) reason.Reason {
 	why := reason.New(whyCostsQuorum, m.nodeName(id))
 	offline := m.nodesWhere(func(n *node) bool { return n.down() || n.victim() }).Without(id)
-	if len(offline) == 0 || m.protocol < featureNameOffline {
+	if len(offline) == 0 {
 		return why
 	}
 	return reason.New(whyAside, why, reason.New(whyOfflineNodes, m.names(offline)))

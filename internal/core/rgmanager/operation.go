@@ -148,7 +148,7 @@ func (m *Manager) afterStop(s *service) {
 			m.finish(s, cluster.TryAgain)
 			return
 		case conf.ShutdownMigrate:
-			if s.migratory() || m.protocol < featureLiveReturn {
+			if s.migratory() {
 				m.setHome(s, j.Node)
 			}
 		}
@@ -208,7 +208,7 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 // askLateNode searches for a started service that a node's outdated report cannot rule out, as after a migration
 // whose target has restarted cmand. Every move of the service would fail until that node's next status check.
 func (m *Manager) askLateNode(s *service, id cluster.NodeID) {
-	if m.protocol >= featureAskLateNode && s.State == cluster.Started {
+	if s.State == cluster.Started {
 		m.unexpectedState(UnexpectedState{Node: id, Service: s.name})
 	}
 }
@@ -216,9 +216,6 @@ func (m *Manager) askLateNode(s *service, id cluster.NodeID) {
 // besideMigration returns the nodes that may run a migrating VM, other than its source and target. The result of
 // the migration proves nothing about them.
 func (m *Manager) besideMigration(s *service) cluster.NodeIDs {
-	if m.protocol < featureKeepCopies {
-		return nil
-	}
 	return s.MayRun.Without(s.Job.Node).Without(s.Job.Target)
 }
 

@@ -111,7 +111,7 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 	case pinCannotMigrate:
 		return !s.migratory()
 	case pinMigrationPauses:
-		return s.migratory() && (s.conf.VM.Migrate == "pause" || s.conf.VM.ArrivesPaused() && m.protocol >= featureBalance)
+		return s.migratory() && (s.conf.VM.Migrate == "pause" || s.conf.VM.ArrivesPaused())
 	case pinSparedGuest:
 		return !m.sparesGuest(s).IsZero()
 	case pinDependencyLost:

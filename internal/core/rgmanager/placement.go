@@ -32,10 +32,6 @@ func (m *Manager) bestTarget(s *service, candidates, online cluster.NodeIDs) (cl
 	return target, target != 0
 }
 
-// featureExclusiveFallback is the protocol version from which a service starts on its failover domain's next
-// choice if the exclusive rule keeps it off the preferred nodes. Before that, it stays stopped, as in RHCS.
-const featureExclusiveFallback = 13
-
 // candidates returns the nodes on which a stopped service would start automatically.
 func (m *Manager) candidates(s *service, online cluster.NodeIDs) cluster.NodeIDs {
 	if !m.startable(s) {
@@ -52,7 +48,7 @@ func (m *Manager) candidates(s *service, online cluster.NodeIDs) cluster.NodeIDs
 // withoutRivals removes the nodes that the exclusive rule denies to a service, so that its failover domain ranks only
 // the others. A rival that only may be running removes no node, because that node's answer is due.
 func (m *Manager) withoutRivals(s *service, online cluster.NodeIDs, taken func(*service, cluster.NodeID) bool) cluster.NodeIDs {
-	if m.protocol < featureExclusiveFallback || len(m.exclusive) == 0 {
+	if len(m.exclusive) == 0 {
 		return online
 	}
 	return filter(online, func(id cluster.NodeID) bool {

@@ -83,9 +83,8 @@ func (m *Manager) rebalanceMove() (*service, *job) {
 	case s == nil:
 	case s.Job != nil:
 		return nil, nil
-	case !m.Quorate && m.protocol >= featureUnknownResult:
-		result, why := m.interruptedResult()
-		m.endRebalance(result, why.String())
+	case !m.Quorate:
+		m.endRebalance(cluster.TryAgain, reason.New(whyOutcomeUnknown).String())
 		return nil, nil
 	case s.Owner == r.Target:
 		r.Moved++

@@ -13,10 +13,6 @@ import (
 //
 // To add a reason to move, add a row to `pins` and a step to Manager.dueMove. To add a reason to stay, add a pin.
 
-// featureMovePass is the protocol version from which only Manager.reconcileMove begins automatic moves. move12.go
-// has the older rules.
-const featureMovePass = 13
-
 // prompts holds the causes for a move that have arisen during the current Step.
 type prompts struct {
 	listed    bool            // the service is in Manager.prompted
@@ -36,10 +32,6 @@ func (m *Manager) prompt(s *service) *prompts {
 
 // reconcileMoves begins the automatic moves that are due, in the order of the services' priorities.
 func (m *Manager) reconcileMoves() {
-	if m.protocol < featureMovePass {
-		m.reconcileMoves12()
-		return
-	}
 	m.advanceEvictions()
 	m.placeEach(m.takePrompted(), func(s *service) {
 		p := s.prompts
@@ -146,10 +138,6 @@ func (m *Manager) afterJob(s *service, j *job, joined cluster.NodeIDs) {
 	if j.Request != nil && !j.inPlace() {
 		joined = nil // an administrator has chosen the service's node
 	}
-	if m.protocol < featureMovePass {
-		m.afterJob12(s, j, joined)
-		return
-	}
 	failedDrain := s.Owner != 0 && m.stays(s, j) && m.node(s.Owner).Drained
 	if s.Job == nil && !j.postponed && (failedDrain || m.refusedAtHome(s, j)) {
 		s.StuckOn = s.Owner
@@ -167,7 +155,5 @@ func (m *Manager) promptOffers(s *service, ids cluster.NodeIDs) {
 
 // retryMove lets the next pass repeat a drain or a return that has failed.
 func (m *Manager) retryMove(s *service) {
-	if m.protocol >= featureMovePass {
-		s.StuckOn, m.movesDue = 0, true
-	}
+	s.StuckOn, m.movesDue = 0, true
 }

@@ -110,7 +110,7 @@ func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.Recor
 	// The only node that had the cluster's version has replaced it with its successor, so nothing else is left.
 	continued := len(r.Stored) == 0 && ours.Holder == id && theirs.Holder == id && theirs.Generation > ours.Generation
 	switch {
-	case later && continued && m.protocol >= featureOwnSuccessor:
+	case later && continued:
 	case later && m.inUse(name):
 		m.renumber(name, theirs.Term+1, ours.Holder, true)
 		m.warnDiverged(name, m.nodeName(id), theirs, ours)
@@ -150,7 +150,7 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		isNews := holder == ev.Node || r.Version != before[s.name]
 		lacksIt := m.node(holder).isMember() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
 		lostEarlier := r.Version.Holder == ev.Node && ev.Stored[s.name].Generation < r.HolderHad
-		lostIt := holder == ev.Node && (had[s.name] || lostEarlier) && m.protocol >= featureRestoredOwner
+		lostIt := holder == ev.Node && (had[s.name] || lostEarlier)
 		rolledBack := lacksIt && (s.Owner != holder || lostIt)
 		wentBack := lostIt && !ev.Stored[s.name].IsZero()
 		supersedes := len(r.Stored) > 0 || wentBack
@@ -164,7 +164,6 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 // storedGeneration returns the latest generation of a VM record that a node is known to have stored, or 0.
 func (m *Manager) storedGeneration(name string, id cluster.NodeID) uint64 {
 	switch r := m.VMRecords[name]; {
-	case m.protocol < featureRestoredOwner:
 	case r.Stored.Has(id):
 		return r.Version.Generation
 	case r.Version.Holder == id:

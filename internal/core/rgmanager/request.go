@@ -205,8 +205,6 @@ func (m *Manager) resettle(s *service) {
 		m.considerLater(s)
 	}
 	m.retryMove(s)
-	m.begin12(s, m.returnMove)
-	m.begin12(s, m.drainMove)
 }
 
 // freeze freezes or unfreezes a service. The manager does not act on a frozen service.

@@ -75,9 +75,9 @@ type turn struct {
 	Unmet    []cluster.Need `json:",omitempty"`
 	NoDevice bool           `json:",omitempty"`
 	// Ailing lists the services that did not work before the drain, and have not worked since.
-	Ailing []string `json:",omitempty" since:"13"`
+	Ailing []string `json:",omitempty"`
 	// Warning names the services that a finished turn could not bring back.
-	Warning reason.Reason `json:",omitzero" since:"13"`
+	Warning reason.Reason `json:",omitzero"`
 }
 
 // clone returns a copy that shares nothing that changes. p may be nil.

@@ -9,9 +9,6 @@ import (
 
 // rebootRisks returns what remains unsafe or uncertain in the reboot of a node, one line each.
 func (m *Manager) rebootRisks(id cluster.NodeID) (lines []string) {
-	if m.protocol < featurePlanYields {
-		return nil
-	}
 	var suspended []string
 	for _, s := range m.order {
 		if s.Owner == id && s.suspended() && s.migratory() {

@@ -361,7 +361,7 @@ func (m *Manager) notReturned(t *turn) (failed, stayed obstacles) {
 		case stopped && s.Owner == 0 && s.Job == nil && s.SlotWait == nil && m.shouldRun(s):
 			failed = append(failed, obstacle{why: reason.New(whyDetail, s.name, m.downCause(s))})
 		case stopped || !noted || s.Owner == t.Node || s.Home == t.Node || why.Code == whyHomeIneligible:
-		case s.State == cluster.Started && m.protocol >= featurePlanYields:
+		case s.State == cluster.Started:
 			stayed = append(stayed, obstacle{why: reason.New(whyStaysAway, s.name, m.nodeName(s.Owner), why)})
 		default:
 			failed = append(failed, obstacle{why: reason.New(whyDetail, s.name, why)})

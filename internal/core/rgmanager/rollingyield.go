@@ -12,10 +12,6 @@ import (
 // and gives the node back. The services that run elsewhere stay there until an administrator continues or cancels the
 // plan, because the node's upgrade may be incomplete.
 
-// featurePlanYields is the protocol version from which a rolling reboot gives its node back, goes on without a
-// service that cannot return, and states its risks.
-const featurePlanYields = 13
-
 var (
 	whyNeedsNode        = reason.Define("reboot-node-needed", "no other node can run {0}")
 	whyAwaitsHooks      = reason.Define("awaits-hooks", "it starts on {0} when the upgrade hooks there have ended, or after clusvcadm --undrain {0}")
@@ -25,7 +21,7 @@ var (
 // reservedTurn returns the turn whose node would accept services if the plan had not drained it, or nil.
 func (m *Manager) reservedTurn() *turn {
 	t := m.Rolling.current()
-	if t == nil || !t.Undrain || !m.Quorate || m.protocol < featurePlanYields {
+	if t == nil || !t.Undrain || !m.Quorate {
 		return nil
 	}
 	if m.unavailable(t.Node) != whyDrained || m.unprepared(t.Node) != "" {
@@ -120,9 +116,7 @@ func (m *Manager) accepted(s *service, t *turn) bool {
 
 // noteAiling records the services that do not work before a turn drains its node.
 func (m *Manager) noteAiling(t *turn) {
-	if t.Ailing = nil; m.protocol < featurePlanYields {
-		return
-	}
+	t.Ailing = nil
 	for _, s := range filter(m.order, m.ailing) {
 		t.Ailing = append(t.Ailing, s.name)
 	}
@@ -152,19 +146,8 @@ func (m *Manager) hooksDelay(s *service) reason.Reason {
 // yielded reports whether a rolling reboot has given a node back, and has not finished with it.
 func (m *Manager) yielded(id cluster.NodeID) bool {
 	t := m.Rolling.current()
-	if t == nil || t.Node != id || m.protocol < featurePlanYields {
+	if t == nil || t.Node != id {
 		return false
 	}
 	return t.Undrain && t.Step != cluster.RebootReturning && !m.node(id).Drained
-}
-
-// downgradePlan clears the fields of the plan that an older member does not know.
-func (m *Manager) downgradePlan() {
-	if m.Rolling == nil || m.protocol >= featurePlanYields {
-		return
-	}
-	for i := range m.Rolling.Turns {
-		t := &m.Rolling.Turns[i]
-		t.Ailing, t.Warning = nil, reason.Reason{}
-	}
 }

@@ -12,9 +12,6 @@ func (m *Manager) RevisionToStore() Revision {
 
 // StoredSerial returns the serial that the quorum disk may demand of a node from now on, or 0.
 func (m *Manager) StoredSerial() Time {
-	if m.protocol < featureOldBackup {
-		return 0
-	}
 	return m.Tracker.StoredSerial(m.epochView())
 }
 
@@ -22,7 +19,7 @@ func (m *Manager) nextSerial() Time { return max(m.RevisionToStore().Serial+1, m
 
 // raiseSerial makes the members of a quorum store at least that serial, if they have a quorum disk.
 func (m *Manager) raiseSerial(serial Time) {
-	if m.protocol >= featureOldBackup && m.WritesEpochStamp() {
+	if m.WritesEpochStamp() {
 		m.RaisedSerial = max(m.RaisedSerial, serial)
 	}
 }

@@ -22,7 +22,7 @@ type service struct {
 	// contains no VM.
 	Demand demand `json:",omitzero"`
 	// Load is zero while balancing by load is off.
-	Load vmLoad `json:",omitzero" since:"13"`
+	Load vmLoad `json:",omitzero"`
 	// booked lists the nodes on which Manager.ledger counts the service's memory and CPUs as allocated.
 	booked cluster.NodeIDs
 	// mayBeQueued saves a scan of Manager.Queued: if it is false, the service is not in that list.
@@ -55,7 +55,7 @@ type wanted struct {
 	// UnmanagedOn is the node where the disabled service was started manually, or 0.
 	UnmanagedOn cluster.NodeID `json:",omitempty"`
 	// Emigration is set while the VM may be running outside the cluster.
-	Emigration emigration `json:",omitempty" since:"13"`
+	Emigration emigration `json:",omitempty"`
 }
 
 // observed holds the facts that operations and probes have established.
@@ -73,13 +73,13 @@ type observed struct {
 	// only used while the service is started.
 	Impairment impairment `json:",omitzero"`
 	// Busy is why planned moves of the started VM wait. See busy.go.
-	Busy string `json:",omitempty" since:"13"`
+	Busy string `json:",omitempty"`
 	// Agent is the state of the started VM's guest agent. It tells the next cmand that the agent has answered.
-	Agent cluster.AgentState `json:",omitempty" since:"13"`
+	Agent cluster.AgentState `json:",omitempty"`
 	// ProgramExcusedUntil is how long the status_program of the started VM may fail after a reset or a resume.
-	ProgramExcusedUntil Time `json:",omitempty" since:"13"`
+	ProgramExcusedUntil Time `json:",omitempty"`
 	// DiskMove is the latest disk move. It is replaced, and never modified.
-	DiskMove *cluster.DiskMove `json:",omitempty" since:"13"`
+	DiskMove *cluster.DiskMove `json:",omitempty"`
 	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,
 	// "recover" if a recovery left the service stopped, and "disable" if the stop of clusvcadm -d failed.
 	StoppedBy kind `json:",omitempty"`
@@ -117,7 +117,7 @@ type activity struct {
 	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
 	// Offers lists the nodes to which the VM fails back when it is no longer busy.
-	Offers cluster.NodeIDs `json:",omitempty" since:"13"`
+	Offers cluster.NodeIDs `json:",omitempty"`
 	// StuckOn is the owner from which the latest job could not drain or return the service. The move is repeated only
 	// after a request, a better health report or a change of the members.
 	StuckOn cluster.NodeID `json:",omitempty"`
@@ -127,8 +127,8 @@ type activity struct {
 	Backoff    backoff `json:",omitzero"`
 	FaultTimer Op      `json:",omitzero"`
 	// Boot and Turn are the service's part in the start order.
-	Boot boot      `json:",omitzero" since:"13"`
-	Turn startTurn `json:",omitzero" since:"13"`
+	Boot boot      `json:",omitzero"`
+	Turn startTurn `json:",omitzero"`
 }
 
 // flags returns the flags that clustat shows.

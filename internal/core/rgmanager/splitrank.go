@@ -27,7 +27,7 @@ const HeadStart = 5 * time.Second
 // addition to post_fail_delay. It must be called before the view is applied, while both sides of a split still have
 // the same state. The winner never waits, and a tie goes to the lower node ID.
 func (m *Manager) splitDelay(ev View) time.Duration {
-	if m.protocol < featureSplitRank || !m.conf.TwoNode || len(m.conf.Nodes) != 2 || len(ev.Online) != 1 {
+	if !m.conf.TwoNode || len(m.conf.Nodes) != 2 || len(ev.Online) != 1 {
 		return 0
 	}
 	self, peer := m.conf.Nodes[0], m.conf.Nodes[1]

@@ -60,7 +60,6 @@ func TestLoserOfASplitWaits(t *testing.T) {
 		{"the chosen loser is drained", 13, 1, cluster.NodeIDs{2}, powerMethod(15), plain, [2]time.Duration{0, 0}},
 		{"both are drained", 13, 2, cluster.NodeIDs{1, 2}, plain, plain, [2]time.Duration{5, 0}},
 		{"the peer cannot fence node1", 13, 2, nil, "", plain, [2]time.Duration{0, 0}},
-		{"the previous protocol", 12, 2, nil, plain, plain, [2]time.Duration{0, 0}},
 	} {
 		for i, want := range tt.want {
 			m, id := formedPair(t, tt.protocol, tt.owner, tt.fence1, tt.fence2), cluster.NodeID(i+1)

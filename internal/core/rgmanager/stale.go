@@ -16,7 +16,7 @@ type DiskEpoch struct {
 	Ring   cluster.RingID // the membership in which the stamp was read
 	Epoch  uint64
 	Missed uint64 `json:",omitempty"`
-	Serial Time   `json:",omitempty" since:"13"`
+	Serial Time   `json:",omitempty"`
 }
 
 func (DiskEpoch) kind() string     { return "disk epoch" }
@@ -24,9 +24,7 @@ func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum 
 
 func (m *Manager) diskEpochRead(ev DiskEpoch) {
 	stamp := cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed}
-	if m.protocol >= featureOldBackup {
-		stamp.Serial = ev.Serial
-	}
+	stamp.Serial = ev.Serial
 	if m.allBehindDisk(ev) {
 		m.warnStale("the quorum disk shows a later epoch than any node has, as after a restore; check that the VMs use their newest disks")
 	}
@@ -39,7 +37,7 @@ func (m *Manager) diskEpochRead(ev DiskEpoch) {
 func (m *Manager) allBehindDisk(ev DiskEpoch) bool {
 	complete := m.Quorate && len(m.nodesWhere((*node).isMember)) == len(m.nodeIDs())
 	awaited := ev.Ring == m.Ring && m.AwaitsDiskEpoch()
-	return complete && awaited && ev.Epoch > m.Latest() && m.protocol >= featureOldBackup
+	return complete && awaited && ev.Epoch > m.Latest()
 }
 
 // AwaitsDiskEpoch reports whether the quorum disk must be read. That is the case if a quorum can form only

@@ -97,7 +97,7 @@ func (m *Manager) couldStart(s *service) bool {
 // stillAwaited returns those of the named services for which s has to wait. It returns nil if there are none.
 func (m *Manager) stillAwaited(s *service, names []string) (awaited []string) {
 	for _, name := range names {
-		precedes := m.KnowsGuests() && slices.Contains(s.after(), name)
+		precedes := slices.Contains(s.after(), name)
 		if p := m.Services[name]; precedes && !p.Turn.Over && m.comesUp(p) {
 			awaited = append(awaited, name)
 		}
@@ -189,7 +189,7 @@ func (s *service) delayed() (names []string) {
 func (m *Manager) timeTurn(s *service) {
 	t := &s.Turn
 	switch running := m.Timers[t.Timer.N]; {
-	case *t != (startTurn{}) && !(m.KnowsGuests() && m.comesUp(s)):
+	case *t != (startTurn{}) && !m.comesUp(s):
 		m.keepTimer(s, &t.Timer, "", 0)
 		*t = startTurn{}
 	case running != nil && s.waits():

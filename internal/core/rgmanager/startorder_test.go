@@ -1,7 +1,6 @@
 package rgmanager_test
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -43,18 +42,5 @@ func TestWaitingVMHoldsItsMemory(t *testing.T) {
 		"memory node1 4G; memory node2 4G; memory dc 3G; memory db 3G; memory late 3G; hold ready; up node1 node2; pause db").Status(1)
 	if len(st.Service("vm:db").WaitsFor) == 0 || !st.Service("vm:late").AwaitsCapacity {
 		t.Errorf("want db to wait, and late to lack memory: %+v", st.Services)
-	}
-}
-
-func TestOlderMemberEndsGuestFeatures(t *testing.T) {
-	m := orderedPair(t, `<rm><vm name="dc" ready="agent" heartbeat="agent"/><vm name="db" after="vm:dc"/></rm>`,
-		"hold ready; hold reset; up node1 node2; guest-hang dc; reset dc; pause dc")
-	before, _ := m.Snapshot()
-	m.Step(rgmanager.View{Online: cluster.NodeIDs{1, 2}, Members: []rgmanager.Member{m.Member(1), m.Member(2)}, Quorate: true, Protocol: 12})
-	after, _ := m.Snapshot()
-	for _, key := range strings.Fields(`"Boot" "Turn" "Awaits" "Waited" "Purpose":"ready" "control" "pause" "hung"`) {
-		if had, has := bytes.Contains(before, []byte(key)), bytes.Contains(after, []byte(key)); !had || has {
-			t.Errorf("%s is in the state of protocol 13: %v, and of 12: %v", key, had, has)
-		}
 	}
 }

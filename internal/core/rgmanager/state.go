@@ -22,11 +22,11 @@ type state struct {
 	ExpectedOverride int `json:"Forced,omitempty"`
 	// LapsedInPlace is set while members wait for newer state with their services running, because corosync has kept
 	// its quorum.
-	LapsedInPlace bool `json:",omitempty" since:"13"`
+	LapsedInPlace bool `json:",omitempty"`
 	// Formed is set once the cluster has had quorum. Until then, there is no service state to report.
 	Formed bool
 	// JoinedAt is when a node or a cmand last joined a pair with a witness. It is 0 until the next timestamp.
-	JoinedAt Time `json:",omitempty" since:"13"`
+	JoinedAt Time `json:",omitempty"`
 	// Tracker holds the epochs (sequence numbers of quorums) and the roster (members and unfenced lost nodes).
 	epoch.Tracker
 	// Locked is set by clusvcadm -l. No service is started while it is set.
@@ -39,7 +39,7 @@ type state struct {
 	// Revision is the current version of the administrators' persistent settings (Intent).
 	Revision Revision `json:",omitzero"`
 	// RaisedSerial is stored in place of Revision.Serial if it is higher. See serial.go.
-	RaisedSerial Time `json:",omitempty" since:"13"`
+	RaisedSerial Time `json:",omitempty"`
 
 	// Nodes holds the nodes in cluster.conf, and those that were removed from it while they were members.
 	// Read it through Manager.node.
@@ -73,7 +73,7 @@ type state struct {
 	// Rebalance is the clusvcadm --rebalance in progress.
 	Rebalance *rebalance `json:",omitempty"`
 	// Balancer is nil while balancing by load is off.
-	Balancer *balancer `json:",omitempty" since:"13"`
+	Balancer *balancer `json:",omitempty"`
 	// Rolling is the latest clusvcadm --reboot, and RollingStep the progress of its current step.
 	Rolling     *rollingReboot `json:",omitempty"`
 	RollingStep stepProgress   `json:",omitzero"`
@@ -110,7 +110,7 @@ type node struct {
 	// it to be off.
 	ConfirmedOff bool `json:"SaidOff,omitempty"`
 	// SeenToFail is set if the node was a member and was lost without notice, until it rejoins or is known to be down.
-	SeenToFail bool `json:",omitempty" since:"13"`
+	SeenToFail bool `json:",omitempty"`
 	// Incarnation identifies the node's latest cmand process that joined. It is 0 if none has joined.
 	Incarnation uint64
 	// Probe identifies the latest Probe action, which asks the node which services it runs.
@@ -127,9 +127,9 @@ type node struct {
 	Policy string `json:",omitempty"`
 	Until  Time   `json:",omitempty"`
 	// HostShutdown is set while a node leaves because its host shuts down.
-	HostShutdown bool `json:",omitempty" since:"13"`
+	HostShutdown bool `json:",omitempty"`
 	// BusyOver is set when a leaving node no longer waits for busy VMs.
-	BusyOver bool `json:",omitempty" since:"13"`
+	BusyOver bool `json:",omitempty"`
 	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.
 	Victim victim `json:",omitzero"`
 	// ManualFence is the latest fence_node result for the node, kept until the node is confirmed down, rejoins, or
@@ -159,7 +159,7 @@ type node struct {
 	// FenceCheck is nil until a member has queried the node's fence devices.
 	FenceCheck *fenceCheck `json:",omitempty"`
 	// Audit is nil until the node has reported one.
-	Audit *cluster.Audit `json:",omitempty" since:"13"`
+	Audit *cluster.Audit `json:",omitempty"`
 	// Failed is set from a failure of the node until its failback_delay has expired.
 	Failed bool `json:",omitempty"`
 	// PendingEviction is set while fault_fencing evacuates and evicts the node. It is only used in state ready.
@@ -169,7 +169,7 @@ type node struct {
 	// Size describes the node's hardware and unmanaged VMs. It is zero until the node has reported it.
 	Size HostSize `json:",omitzero"`
 	// Load is zero while balancing by load is off.
-	Load nodeLoad `json:",omitzero" since:"13"`
+	Load nodeLoad `json:",omitzero"`
 	// Clock is what is known about the node's clock. It is nil until a timestamp from the node has arrived.
 	Clock *clock.Node `json:",omitempty"`
 }

@@ -24,7 +24,7 @@ type timer struct {
 	// Service is set instead of Node for a timer that Manager.supervise manages.
 	Service string `json:",omitempty"`
 	// Until is set for a timer that another member continues instead of restarting it.
-	Until Time `json:",omitempty" since:"13"`
+	Until Time `json:",omitempty"`
 }
 
 func (w *timer) remaining(now Time) time.Duration {

@@ -26,7 +26,7 @@ func TestStartingDomainIsNoDuplicate(t *testing.T) {
 		m := large(t, 2, 1)
 		s := m.order[0]
 		owner, other := s.Owner, m.answering().Without(s.Owner)[0]
-		m.node(owner).Incarnation, m.protocol = 1, featureOtherTools
+		m.node(owner).Incarnation = 1
 		m.Step(UnexpectedState{Node: other, Service: s.name, Running: true})
 		op := s.Job.Op
 		op.Incarnation = 1

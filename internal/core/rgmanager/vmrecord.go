@@ -23,7 +23,7 @@ type vmRecord struct {
 	// without that content. It is cleared when a node has stored the new version.
 	Renumbered bool `json:",omitempty"`
 	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
-	HolderHad uint64 `json:",omitempty" since:"13"`
+	HolderHad uint64 `json:",omitempty"`
 }
 
 // recordKey is the public key of one cmand process.
@@ -101,7 +101,7 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	editable := (len(s.MayRun) == 0 || !seenRunning && allReachable) && !m.holderMissing(name)
 	unwatched := m.awaitedHolder(name) != 0
 	// The last of several copies is not the VM unless the cluster adopts it, which clears the alarm.
-	duplicated := len(s.DuplicateOn) > 1 && m.protocol >= featureOwnersRecord
+	duplicated := len(s.DuplicateOn) > 1
 	return cluster.RecordRole{
 		Version:   version,
 		Holder:    m.holder(name) == id,

@@ -18,10 +18,6 @@ func (m *Manager) tally(c *conf.Config, nodes cluster.NodeIDs) conf.Tally {
 	return c.Tally(nodes, m.online(), m.ExpectedOverride)
 }
 
-// featureLastNodeDropsDevice lets an update that leaves a single node remove the witness together with the
-// absent peer.
-const featureLastNodeDropsDevice = 13
-
 // deviceChangeProblem returns why an update cannot add, remove or replace the quorum device, or "" if it
 // can. The device does not vote during the change, and an absent node would keep counting the old votes.
 func (m *Manager) deviceChangeProblem(next *conf.Config) string {
@@ -32,7 +28,7 @@ func (m *Manager) deviceChangeProblem(next *conf.Config) string {
 		return fmt.Sprintf("Cannot replace the quorum %s in one update. Remove it first, and add the quorum %s in a second update.", was, is)
 	}
 	absent := m.nodesWhere(func(n *node) bool { return !n.isMember() })
-	if len(next.Nodes) == 1 && m.conf.HasWitness() && m.protocol >= featureLastNodeDropsDevice {
+	if len(next.Nodes) == 1 && m.conf.HasWitness() {
 		return "" // the absent node is removed, and the last one has quorum by itself
 	}
 	if len(absent) > 0 {

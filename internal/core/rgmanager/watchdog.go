@@ -12,9 +12,6 @@ import (
 // having seen it. A node that joins with a slower watchdog, or with none, gets no services until every later
 // quorum is certain to know that.
 
-// featureWatchdogLocks is the protocol version from which the watchdog resets a node that has a DLM lockspace.
-const featureWatchdogLocks = 13
-
 var whyWatchdogUnstored = reason.Define("watchdog-unstored", "its watchdog has changed, and too few nodes have saved that; check the state directory on each node")
 
 // selfFence returns the time after which a lost node's watchdog is certain to have reset it. It returns 0 in
@@ -27,14 +24,11 @@ func (m *Manager) selfFence(n *node) time.Duration {
 	return m.Timeouts().Watchdog + time.Duration(n.Watchdog)*time.Millisecond
 }
 
-// WatchdogsReleaseLocks reports whether the watchdog of every member resets a node that has a DLM lockspace.
-func (m *Manager) WatchdogsReleaseLocks() bool { return m.protocol >= featureWatchdogLocks }
-
 // watchdogKeepsLocks reports whether a victim may keep its DLM locks after its watchdog's deadline. The protocol
 // describes only the members. A victim of release 0.5 is known by its timeout, which was not stored.
 func (m *Manager) watchdogKeepsLocks(victim cluster.NodeID) bool {
 	unstored := m.node(victim).Watchdog != 0 && m.Watchdogs[victim] == 0
-	return m.anyNode((*node).runsDLM) && (unstored || !m.WatchdogsReleaseLocks())
+	return m.anyNode((*node).runsDLM) && unstored
 }
 
 // restoreWatchdogs gives the absent nodes of a forming quorum their stored timeouts.
@@ -53,10 +47,7 @@ func (m *Manager) updateWatchdogs() {
 	var weakened cluster.NodeIDs
 	for _, id := range m.nodeIDs() {
 		n, timeout := m.node(id), m.Watchdogs[id]
-		usesDLM := n.runsDLM() || n.Shared.Report.State != ""
 		switch {
-		case usesDLM && !m.WatchdogsReleaseLocks():
-			timeout = 0
 		case n.isMember() && timeout != 0 && (n.Watchdog == 0 || n.Watchdog > timeout):
 			timeout, weakened = n.Watchdog, weakened.With(id)
 		case n.hasReported():

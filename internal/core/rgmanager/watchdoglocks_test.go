@@ -21,8 +21,8 @@ func newDLMTrio(t *testing.T) dlmTrio {
 }
 
 // view installs a quorate view, in which the new members report DLM.
-func (c dlmTrio) view(protocol int, ids ...cluster.NodeID) []Action {
-	v := View{Online: ids, Quorate: true, Protocol: protocol}
+func (c dlmTrio) view(ids ...cluster.NodeID) []Action {
+	v := View{Online: ids, Quorate: true}
 	for _, id := range ids {
 		v.Members = append(v.Members, Member{Node: id, Incarnation: c.Incarnation(id), Watchdog: 10_000})
 	}
@@ -35,25 +35,17 @@ func (c dlmTrio) view(protocol int, ids ...cluster.NodeID) []Action {
 
 func TestWatchdogReleasesLocks(t *testing.T) {
 	for _, tt := range []struct {
-		name   string
-		before []int // the protocols of the views with node3
-		after  int
-		want   bool
-	}{
-		{"all nodes are current", []int{13}, 13, true},
-		{"the upgrade has ended", []int{12, 13}, 13, true},
-		{"a survivor runs release 0.5", []int{12}, 12, false},
-		{"only the victim runs release 0.5", []int{12}, 13, false},
-		{"the victim was downgraded", []int{13, 12}, 13, false},
-	} {
+		name string
+		want bool
+	}{{"the timeouts are stored", true}, {"the victim ran release 0.5, and has no stored timeout", false}} {
 		c := newDLMTrio(t)
-		for _, protocol := range tt.before {
-			c.view(protocol, 1, 2, 3)
+		if c.view(1, 2, 3); !tt.want {
+			delete(c.Watchdogs, 3)
 		}
 		if protected := c.fencingRisk(3) == ""; protected != tt.want {
 			t.Errorf("%s: fencingRisk(3) = %q", tt.name, c.fencingRisk(3))
 		}
-		fences := actionsOf[Fence](c.view(tt.after, 1, 2))
+		fences := actionsOf[Fence](c.view(1, 2))
 		if c.LockHolder(3) != HolderPending {
 			t.Errorf("%s: DLM need not wait for the watchdog", tt.name)
 		}
@@ -68,15 +60,12 @@ func TestWatchdogReleasesLocks(t *testing.T) {
 	}
 }
 
-// A quorum that has never seen the victim knows from the stored timeouts whether its watchdog covers its locks.
 func TestWatchdogOfUnseenLockHolder(t *testing.T) {
-	for protocol, want := range map[int]bool{12: false, 13: true} {
-		earlier, c := newDLMTrio(t), newDLMTrio(t)
-		earlier.view(protocol, 1, 2, 3)
-		c.restoreIntent(earlier.Intent(), true)
-		c.view(13, 1, 2)
-		if usable := c.selfFence(c.node(3)) > 0 && c.ineffective(c.methods(3)[0], 3, 1).IsZero(); usable != want {
-			t.Errorf("stored with protocol %d: the watchdog can fence node3: %v; want %v", protocol, usable, want)
-		}
+	earlier, c := newDLMTrio(t), newDLMTrio(t)
+	earlier.view(1, 2, 3)
+	c.restoreIntent(earlier.Intent(), true)
+	c.view(1, 2)
+	if why := c.ineffective(c.methods(3)[0], 3, 1); c.selfFence(c.node(3)) == 0 || !why.IsZero() {
+		t.Errorf("the stored watchdog cannot fence node3: %v", why)
 	}
 }

@@ -8,9 +8,6 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// featureWitness is the protocol version from which the witness of a pair shortens fence_watchdog.
-const featureWitness = 13
-
 // watchdogMethod returns the index of a fence_watchdog method that would fence a victim, or -1.
 func (m *Manager) watchdogMethod(id cluster.NodeID) int {
 	n := m.node(id)
@@ -22,7 +19,7 @@ func (m *Manager) watchdogMethod(id cluster.NodeID) int {
 // witnessMayEnd reports whether the wait for the victim's watchdog runs beside its current fence method. A fabric
 // agent is never interrupted. During an update, the victim may already have a cluster.conf without the witness.
 func (m *Manager) witnessMayEnd(id cluster.NodeID) bool {
-	return m.protocol >= featureWitness && m.conf.HasWitness() && m.Update == nil && !m.node(id).Victim.Fabric && m.watchdogMethod(id) >= 0
+	return m.conf.HasWitness() && m.Update == nil && !m.node(id).Victim.Fabric && m.watchdogMethod(id) >= 0
 }
 
 // Witnessed returns the result of a method that the witness has ended. The agent may have switched the victim off.

@@ -88,25 +88,8 @@ func (h Host) Prerequisites(demand Demand) error {
 		return errors.New("lvmlockd is not installed; install the package lvm2-lockd")
 	case h.System.PID(dlmControld) != 0:
 		return nil
-	case demand.NoWatchdog && onlyWatchdogFencing(demand.Conf):
-		return errors.New("fence_watchdog does not release the DLM locks of release 0.5; upgrade all nodes, or configure power or storage fencing")
 	}
 	return h.CheckDLMConf()
-}
-
-// onlyWatchdogFencing reports whether fence_watchdog is the only automatic fence agent.
-func onlyWatchdogFencing(c *conf.Config) bool {
-	watchdog := false
-	for _, d := range c.FenceDevices {
-		switch d.Agent {
-		case "fence_watchdog":
-			watchdog = true
-		case "fence_manual":
-		default:
-			return false
-		}
-	}
-	return watchdog
 }
 
 // killUsersAfter is how long a busy GFS2 mount can delay the shutdown of the host.

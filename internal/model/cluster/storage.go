@@ -42,6 +42,4 @@ type StorageDemand struct {
 	Leave      bool     // the node has stopped its services and waits for its storage to stop
 	Shutdown   bool     // the host is shutting down
 	Lockspaces []string // the lockspaces of all members
-	// NoWatchdog is set while fence_watchdog cannot release DLM locks, because a member runs release 0.5.
-	NoWatchdog bool
 }

@@ -40,13 +40,3 @@ func (s *Sim) eligibleNodes(c *conf.Config, svc *conf.Service, nodes cluster.Nod
 func (s *Sim) anyNodeCouldRun(c *conf.Config, svc *conf.Service) bool {
 	return slices.ContainsFunc(s.listed(), func(h *host) bool { return s.eligible(c, svc, h.ID) })
 }
-
-// deniedInDomain reports whether the exclusive rule keeps a service off a node of its failover domain.
-func (s *Sim) deniedInDomain(c *conf.Config, name string) bool {
-	svc := c.Service(name)
-	if svc == nil {
-		return false
-	}
-	d := domainOf(c, svc)
-	return d != nil && slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return lists(c, d, n.ID) && !s.eligible(c, svc, n.ID) })
-}

@@ -259,13 +259,6 @@ var exemptions = []exemption{
 			return s.set.device != "" && c.manager.Conf().CouldFormQuorum(unfenced(c.status))
 		},
 	}, {
-		name: "exclusive-in-protocol-12", from: []check{i10Idle, i10Stopped, i15Stopped},
-		reason: "Release 0.5 leaves a service stopped if the exclusive rule keeps it off its preferred nodes. All members must decide alike.",
-		ends:   "when all members are upgraded",
-		applies: func(s *Sim, c subject) bool {
-			return c.manager.Protocol() == 12 && s.deniedInDomain(c.manager.Conf(), c.service)
-		},
-	}, {
 		name: "false-alarm", from: []check{i10Idle},
 		reason:  "A probe says falsely that a node lacks what the VM needs, which can hold back its start.",
 		ends:    "a minute after the false alarm",

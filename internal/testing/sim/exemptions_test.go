@@ -95,7 +95,7 @@ var rareExemptions = []string{
 	"reported-duplicate", "requester-ended", "slow-system-disk", "unseen-manual-copy",
 	"dependant-races-fencing", "left-in-order", "record-not-in-quorum", "restart-after-failed-store", "unproven-guest", "unwatched-record",
 	"false-alarm", "isolated-service", "restarting-node", "unlocated-dependency", "unexplained-disk-epoch",
-	"exclusive-in-protocol-12", "setting-overwritten", "untraceable-restore", "image-name-overwritten", "paused-with-failing-probe", "host-shuts-down",
+	"setting-overwritten", "untraceable-restore", "image-name-overwritten", "paused-with-failing-probe", "host-shuts-down",
 	"restored-majority",
 }
 

@@ -97,7 +97,7 @@ func (s *Sim) checkStopOrder(p *process, a rgmanager.Stop) {
 	}
 	independent := !isVM(a.Service) && m.Conf().Service(a.Service).Depend == "" && len(m.Conf().Service(a.Service).After) == 0
 	for _, name := range h.Names() {
-		follows := m.KnowsGuests() && slices.Contains(m.Conf().Service(name).After, a.Service)
+		follows := slices.Contains(m.Conf().Service(name).After, a.Service)
 		if m.Conf().Service(name).Depend == a.Service || follows || independent && isVM(name) {
 			s.fail("I17", "node %d stops %s while it runs %s", h.ID, a.Service, name)
 		}
