@@ -9,8 +9,8 @@ import (
 
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/host/audit"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/wiring"
 	"fangnetz/internal/sys/proc"
 	"fangnetz/internal/sys/wait"
 )
@@ -47,7 +47,7 @@ type answeredBMC struct {
 // checkOwners compares the BMCs with what the hosts have read in-band.
 func (p *preflight) checkOwners(hosts map[string]cluster.Identity) {
 	for _, b := range p.bmcs {
-		switch o := audit.Owner(b.Name, b.identity, hosts); {
+		switch o := wiring.Owner(b.Name, b.identity, hosts); {
 		case o.Owner != "":
 			p.add(b.Name, "its BMC %s %s; correct the address", b.BMC(), o.Problem())
 		case o.Foreign:

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/host/audit"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -38,7 +38,7 @@ func (c *command) prove(ctx context.Context, names []string) error {
 		switch n := config.NodeByID(m.ID); {
 		case err != nil:
 			return err
-		case n == nil || len(audit.PowerMethods(config, *n)) == 0:
+		case n == nil || len(wiring.PowerMethods(config, *n)) == 0:
 			return fmt.Errorf("%s has no fence method that switches its power", name)
 		case n.ID == st.Local:
 			own = []*conf.Node{n}
@@ -53,7 +53,7 @@ func (c *command) prove(ctx context.Context, names []string) error {
 		if n.ID == st.Local {
 			fmt.Fprintln(c.stdout, "This node is next, which ends this session. When it is back, clustat --check shows the result.")
 		}
-		for _, m := range audit.PowerMethods(config, *n) {
+		for _, m := range wiring.PowerMethods(config, *n) {
 			if err := c.proveMethod(ctx, *n, m); err != nil {
 				return fmt.Errorf("%s method %d: %w", n.Name, m.Index+1, err)
 			}
@@ -72,7 +72,7 @@ func doubtedNodes(report cluster.Protection) []string {
 	return names
 }
 
-func (c *command) proveMethod(ctx context.Context, n conf.Node, m audit.Method) error {
+func (c *command) proveMethod(ctx context.Context, n conf.Node, m wiring.Method) error {
 	fmt.Fprintf(c.stdout, "Testing %s method %d by fencing the node, unless a guest could be harmed.\n", n.Name, m.Index+1)
 	a, err := c.client.ProveFencing(ctx, wire.ProofRequest{Node: n.Name, Method: m.Index + 1})
 	if err != nil || a.Problem != "" {

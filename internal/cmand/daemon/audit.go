@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/host/audit"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -158,7 +159,7 @@ func (a *auditor) awaitAudit(ctx context.Context) error {
 }
 
 // auditResults returns the members' audits. It returns nil until this node has joined.
-func (a *auditor) auditResults(ctx context.Context) (all audit.Results) {
+func (a *auditor) auditResults(ctx context.Context) (all wiring.Results) {
 	a.query(ctx, func() {
 		if m := a.core.Manager(); m != nil {
 			all = m.Audits()
@@ -205,13 +206,13 @@ func (a *auditor) auditFencing(ctx context.Context, requested bool) (settled boo
 	if n == nil || c.FenceDaemon.NoMonitor && !requested {
 		return shared
 	}
-	changed := last.conf != nil && !audit.SameFencing(last.conf, c, *n)
+	changed := last.conf != nil && !wiring.SameFencing(last.conf, c, *n)
 	fresh := last.node == n.ID && time.Since(last.at) < identityInterval
 	if fresh && !changed && !requested {
 		return shared
 	}
 	host, bmcs, doubted := a.host.HostIdentity(ctx), map[string]cluster.Identity{}, changed
-	for _, m := range audit.PowerMethods(c, *n) {
+	for _, m := range wiring.PowerMethods(c, *n) {
 		if m.BMC != nil {
 			id, err := a.host.BMCIdentity(ctx, *m.BMC)
 			bmcs[m.Wiring], doubted = id, doubted || err != nil

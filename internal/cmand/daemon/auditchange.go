@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/host/audit"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 )
 
 // configChange is a cluster.conf together with the one that it would replace.
@@ -45,7 +46,7 @@ func (c configChange) newNodes() (names []string) {
 type configTest struct {
 	configChange
 	wire.TryAnswer
-	results audit.Results
+	results wiring.Results
 }
 
 // take adds the answer of a member, and reports whether it has found no problem.
@@ -68,14 +69,14 @@ func (a *auditor) TryConfig(ctx context.Context, text []byte) (wire.TryAnswer, e
 	if err != nil || a.host == nil {
 		return wire.TryAnswer{}, err
 	}
-	victims := slices.DeleteFunc(slices.Clone(c.next.Nodes), func(n conf.Node) bool { return len(audit.ChangedMethods(c.active, c.next, n)) == 0 })
+	victims := slices.DeleteFunc(slices.Clone(c.next.Nodes), func(n conf.Node) bool { return len(wiring.ChangedMethods(c.active, c.next, n)) == 0 })
 	rerouted := slices.ContainsFunc(c.members, func(id cluster.NodeID) bool { return len(audit.NewRoutes(c.active, c.next, id)) > 0 })
 	if !rerouted && len(victims)+len(c.newNodes()) == 0 {
 		return wire.TryAnswer{}, nil
 	}
 	t, testers := &configTest{configChange: c, results: a.auditResults(ctx)}, c.members
 	if t.results == nil {
-		t.results, testers = audit.Results{}, cluster.NodeIDs{a.self}
+		t.results, testers = wiring.Results{}, cluster.NodeIDs{a.self}
 		t.Unproven = append(t.Unproven, "only this node has tested the change, because a member runs an older release")
 	}
 	for i, reply := range a.askAuditors(ctx, testers, auditQuestion{Config: text}) {
@@ -98,10 +99,10 @@ func (a *auditor) TryConfig(ctx context.Context, text []byte) (wire.TryAnswer, e
 }
 
 func (t *configTest) judgeWiring(n conf.Node) {
-	before := audit.PowerMethods(t.active, *cmp.Or(t.active.NodeByName(n.Name), &conf.Node{}))
-	changed := audit.ChangedMethods(t.active, t.next, n)
-	for _, m := range audit.PowerMethods(t.next, n) {
-		rewired := !slices.ContainsFunc(before, func(old audit.Method) bool { return old.Wiring == m.Wiring })
+	before := wiring.PowerMethods(t.active, *cmp.Or(t.active.NodeByName(n.Name), &conf.Node{}))
+	changed := wiring.ChangedMethods(t.active, t.next, n)
+	for _, m := range wiring.PowerMethods(t.next, n) {
+		rewired := !slices.ContainsFunc(before, func(old wiring.Method) bool { return old.Wiring == m.Wiring })
 		switch proven, defect := t.results.Judge(t.next, n, m); {
 		case defect != "" && slices.Contains(changed, m.Index):
 			t.Problems = append(t.Problems, defect)
@@ -139,9 +140,9 @@ func (a *auditor) tryHere(ctx context.Context, q auditQuestion) (found auditAnsw
 
 // tryDevices queries the changed fence methods of a node.
 func (a *auditor) tryDevices(ctx context.Context, c configChange, n conf.Node) (found auditAnswer) {
-	changed, logins := audit.ChangedMethods(c.active, c.next, n), map[string]error{}
+	changed, logins := wiring.ChangedMethods(c.active, c.next, n), map[string]error{}
 	found.Found.BMCs = map[string]cluster.Identity{}
-	for _, m := range audit.PowerMethods(c.next, n) {
+	for _, m := range wiring.PowerMethods(c.next, n) {
 		if m.BMC != nil && slices.Contains(changed, m.Index) {
 			found.Found.BMCs[m.Wiring], logins[m.BMC.Name] = a.host.BMCIdentity(ctx, *m.BMC)
 		}

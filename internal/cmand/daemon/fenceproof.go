@@ -11,9 +11,9 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/host/audit"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -59,8 +59,8 @@ func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) err
 	if err != nil {
 		return err
 	}
-	methods := audit.PowerMethods(c, victim)
-	at := slices.IndexFunc(methods, func(m audit.Method) bool { return m.Index == q.Method-1 })
+	methods := wiring.PowerMethods(c, victim)
+	at := slices.IndexFunc(methods, func(m wiring.Method) bool { return m.Index == q.Method-1 })
 	if at < 0 {
 		return fmt.Errorf("%s has no method %d that switches its power", victim.Name, q.Method)
 	}
@@ -98,7 +98,7 @@ func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) err
 
 // requireNoGuests fails unless every node confirms that it runs no guest. It also refuses a BMC that is known to
 // belong to another machine, whose guests cannot be asked for.
-func (a *auditor) requireNoGuests(ctx context.Context, c *conf.Config, victim conf.Node, m audit.Method) error {
+func (a *auditor) requireNoGuests(ctx context.Context, c *conf.Config, victim conf.Node, m wiring.Method) error {
 	results := a.auditResults(ctx)
 	if o := results.Ownership(c, victim, m); o.Foreign {
 		return errors.New("the BMC " + o.Problem())

@@ -12,7 +12,6 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
-	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -43,7 +42,7 @@ func deviceFault(c *conf.Config, r wire.FenceRun, nodeRuns bool) string {
 	case r.Name == "" || agent == "fence_manual" || agent == "fence_watchdog":
 	case !r.OK():
 		return strings.ToValidUTF8(fmt.Sprintf("%.400s", cluster.DeviceFailure(r.Name, c.Secrets.Redact(r.Error))), "")
-	case r.Result == "status off" && nodeRuns && fence.SwitchesPower(agent):
+	case r.Result == "status off" && nodeRuns && conf.SwitchesPower(agent):
 		return r.Name + ": it reports that the running node is off"
 	}
 	return ""

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/host/audit"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/wiring"
 )
 
 // protectionMaxAge is the maximum age of the cached result of Daemon.Protection. It is needed because some
@@ -51,7 +51,7 @@ func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
 		return cluster.Protection{}, cmp.Or[error](err, &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()})
 	}
 	report, err := m.Protection(deviceProblem)
-	audit.Results(m.Audits()).Complete(m.Conf(), &report)
+	wiring.Results(m.Audits()).Complete(m.Conf(), &report)
 	for _, name := range m.Names() {
 		if s := m.Services[name]; s.State == cluster.Disabled && s.MayRun.Has(s.UnmanagedOn) {
 			report.RunningDisabled = append(report.RunningDisabled, name)

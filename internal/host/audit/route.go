@@ -1,3 +1,5 @@
+// Package audit says which migration paths and networks of a configuration must be tested. Package hypervisor tests
+// the paths.
 package audit
 
 import (

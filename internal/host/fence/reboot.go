@@ -3,34 +3,17 @@ package fence
 import (
 	"context"
 	"fmt"
-	"path/filepath"
-	"slices"
 	"strings"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
-// powerAgents are the agents whose actions off and on are known to switch the node's power, without the prefix
-// "fence_". The metadata cannot show that: fence_aws_vpc_net, for example, has the same actions, but its action
-// on reconnects a node that is still running.
-var powerAgents = strings.Fields(`
-	alom amt amt_ws bladecenter cisco_ucs drac drac5 hds_cb hpblade ibmblade idrac ilo ilo2 ilo3 ilo3_ssh ilo4 ilo4_ssh
-	ilo5 ilo5_ssh ilo_moonshot ilo_mp ilo_ssh imm intelmodular ipmilan ipmilanplus redfish rsa rsb
-	apc apc_snmp cdu cyberpower_ssh eaton_snmp eaton_ssh emerson eps ipdu lindypdu netio powerman raritan raritan_px3
-	tripplite_snmp wti
-	dummy lpar pve rhevm vbox virsh vmware vmware_rest vmware_soap xenapi`)
-
-// SwitchesPower reports whether an agent is known to switch a node's power.
-func SwitchesPower(agent string) bool {
-	return slices.Contains(powerAgents, strings.TrimPrefix(filepath.Base(agent), "fence_"))
-}
-
 // rebootsByOffAndOn reports whether the agent invocation l is a reboot that the agent implements by switching
 // the power off and on. The function fence_action in the fence agents' Python library works that way. Versions
 // of an agent that use the library are recognized by the parameter retry_on, which the library adds.
 func (l line) rebootsByOffAndOn() bool {
-	if !SwitchesPower(l.agent) || l.action() != "reboot" || l.meta.parameter("retry_on") == nil {
+	if !conf.SwitchesPower(l.agent) || l.action() != "reboot" || l.meta.parameter("retry_on") == nil {
 		return false
 	}
 	for _, action := range []string{"off", "on", "reboot", "status"} {

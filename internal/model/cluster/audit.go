@@ -6,7 +6,7 @@ import "maps"
 type Audit struct {
 	Host Identity `json:",omitzero"` // as the node reads it in-band
 	// BMCs holds what the BMCs of the next member report over the network, and Tests the real tests that this node
-	// has made. The key of both is the wiring of a fence method; see audit.Method.
+	// has made. The key of both is the wiring of a fence method; see wiring.Method.
 	BMCs    map[string]Identity  `json:",omitempty"`
 	Tests   map[string]FenceTest `json:",omitempty"`
 	Testing bool                 `json:",omitempty"` // the node is making a real test

@@ -1,4 +1,4 @@
-package audit
+package wiring
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/conf"
 )
 
@@ -50,7 +49,7 @@ func PowerMethods(c *conf.Config, n conf.Node) (all []Method) {
 	for i, fm := range n.Fence {
 		m, wiring, power := Method{Index: i, Name: fm.Name}, []string{n.Name}, len(fm.Devices) > 0
 		for _, d := range c.Resolve(fm) {
-			power = power && fence.SwitchesPower(d.Agent)
+			power = power && conf.SwitchesPower(d.Agent)
 			if conf.IsBMC(d.Agent) && m.BMC == nil {
 				m.BMC = &d
 			}

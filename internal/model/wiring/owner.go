@@ -1,7 +1,6 @@
-// Package audit judges what a failover or a reboot takes for granted: that each fence method switches its own node,
-// and that VMs can migrate. It says what must be tested in a configuration, and what the results prove. Packages
-// fence and hypervisor make the tests.
-package audit
+// Package wiring judges whether each fence method switches its own node. It says what must be tested in a
+// configuration, and what the results prove. Package fence makes the tests.
+package wiring
 
 import (
 	"cmp"
