@@ -74,8 +74,11 @@ func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
 		for _, a := range n.Device() {
 			input += a.Key + "=" + a.Value + "\n"
 		}
-		out, err := h.script(ctx, statusScript, input)
 		direct := ask(ctx, h, setup.Question{BMC: &n})
+		if direct.Rejected { // the password is sent only once
+			return bmcAnswer{problem: "does not accept the login: " + direct.Diagnosis}
+		}
+		out, err := h.script(ctx, statusScript, input)
 		last := strings.LastIndexByte(out, '\n') + 1
 		switch {
 		case err != nil:

@@ -3,7 +3,6 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -156,7 +155,7 @@ func RemoveWatchdogs(root conf.Element) {
 	for _, devices := range root.All("fencedevices") {
 		for _, device := range devices.All("fencedevice") {
 			name, _ := device.Attr("name")
-			if agent, _ := device.Attr("agent"); path.Base(agent) != "fence_watchdog" {
+			if agent, _ := device.Attr("agent"); conf.AgentKind(agent) != conf.FenceWatchdog {
 				continue
 			}
 			for _, node := range nodes.All("clusternode") {

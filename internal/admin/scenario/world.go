@@ -256,7 +256,9 @@ func (w *World) repeatView() {
 	}
 	w.started = nil
 	w.step(ev)
-	if !w.m.Quorate && w.m.AwaitsDiskEpoch() && !w.deviceDown && w.broken == nil {
+	// No scenario restores a node, so members that can do without the disk get the same result when it is down.
+	answers := !w.deviceDown || w.m.Stale.ByStamp == epoch.ReadDisk
+	if !w.m.Quorate && w.m.AwaitsDiskEpoch() && answers && w.broken == nil {
 		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.epochStamp.Epoch, Missed: w.epochStamp.Missed})
 		w.repeatView()
 	}

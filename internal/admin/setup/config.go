@@ -169,16 +169,22 @@ func addWatchdogs(root conf.Element, nodes []conf.Element) {
 		if !found || len(fence.All("method")) != 1 {
 			continue
 		}
-		devices := child(root, "fencedevices")
-		device, found := devices.Find("fencedevice", "agent", "fence_watchdog")
-		if !found {
-			device = devices.Add("fencedevice", attrs("name", freeDeviceName(root, "watchdog"), "agent", "fence_watchdog")...)
-		}
-		name, _ := device.Attr("name")
+		name, _ := watchdogDevice(root).Attr("name")
 		if _, used := fence.All("method")[0].Find("device", "name", name); !used {
 			fence.Add("method", attrs("name", "watchdog")...).Add("device", attrs("name", name)...)
 		}
 	}
+}
+
+// watchdogDevice returns the <fencedevice> of fence_watchdog, which it adds if there is none.
+func watchdogDevice(root conf.Element) conf.Element {
+	devices := child(root, "fencedevices")
+	for _, device := range devices.All("fencedevice") {
+		if agent, _ := device.Attr("agent"); conf.AgentKind(agent) == conf.FenceWatchdog {
+			return device
+		}
+	}
+	return devices.Add("fencedevice", attrs("name", freeDeviceName(root, "watchdog"), "agent", "fence_watchdog")...)
 }
 
 // WithNode adds a node to the cluster.conf `text`, whose parsed form is c, and increments config_version. A pair

@@ -54,6 +54,7 @@ type Answer struct {
 	Host      cluster.Identity `json:",omitzero"`
 	BMC       cluster.Identity `json:",omitzero"`
 	Diagnosis string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
+	Rejected  bool             `json:",omitempty"` // the cause is the user or the password
 }
 
 const (
@@ -78,7 +79,7 @@ func Examine(ctx context.Context, q Question) Answer {
 	case q.BMC != nil:
 		id, err := (&fence.Fencer{}).BMCIdentity(ctx, conf.FenceDevice{Agent: Agent, Attrs: q.BMC.Device()})
 		if err != nil && !errors.Is(err, fence.ErrCipher) {
-			return Answer{Diagnosis: err.Error()}
+			return Answer{Diagnosis: err.Error(), Rejected: errors.Is(err, fence.ErrRejected)}
 		}
 		return Answer{BMC: id}
 	}

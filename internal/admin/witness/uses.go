@@ -42,7 +42,7 @@ func UsesOf(text []byte) (u Uses) {
 		case "ip":
 			add(&u.Addresses, e, "address")
 		case "fencedevice":
-			if base := path.Base(agent); base == "fence_scsi" || base == "fence_mpath" {
+			if base := path.Base(agent); conf.UsesReservations(base) {
 				add(&reserving, e, "name")
 			}
 		}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 
 	"github.com/urfave/cli/v2"
 )
@@ -211,7 +211,7 @@ func (v *visit) devices(ctx context.Context) {
 // mute reports a fence device that does not respond. It skips fence_manual and fence_watchdog, which have no
 // agent program.
 func (v *visit) mute(from, node, device, agent, problem string) {
-	if name := filepath.Base(agent); name == "fence_manual" || name == "fence_watchdog" {
+	if conf.AgentKind(agent).BuiltIn() {
 		return
 	}
 	// Python agents repeat the error with a timestamp. Strip that, or the findings of different nodes would

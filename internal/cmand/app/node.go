@@ -128,7 +128,7 @@ func (n *node) run(ctx context.Context) error {
 		// As after a second signal, corosync and the watchdog process keep running.
 		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err)
 	}
-	n.leaveGuard(left && !n.daemon.NeedsWatchdog())
+	n.leaveGuard(left && n.daemon.MayDisarm())
 	n.log.Info("Disconnecting from CMAN")
 	if derr := n.disconnect(); derr != nil {
 		n.log.Error("cannot leave the cluster cleanly", "err", derr)
@@ -155,10 +155,10 @@ func (n *node) hung() <-chan time.Time {
 	return ch
 }
 
-func (n *node) leaveGuard(inOrder bool) {
+func (n *node) leaveGuard(permitted bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime/2)
 	defer cancel()
-	n.watchdog.leave(ctx, inOrder)
+	n.watchdog.leave(ctx, permitted)
 }
 
 // disconnect leaves the corosync membership and stops corosync.

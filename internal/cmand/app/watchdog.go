@@ -187,14 +187,14 @@ func (g *watchdogProcess) idle() bool {
 	return err == nil && len(pids) == 0
 }
 
-// leave stops the watchdog process if cmand left the cluster cleanly (inOrder) or nothing runs on this node.
+// leave stops the watchdog process if a quorum has permitted that, or nothing runs on this node.
 // Otherwise, and while lockspaces remain, the process keeps running and acts when its timeout expires.
-func (g *watchdogProcess) leave(ctx context.Context, inOrder bool) {
+func (g *watchdogProcess) leave(ctx context.Context, permitted bool) {
 	if g == nil {
 		return
 	}
 	defer g.Close()
-	if mayLeaveGuests := inOrder && g.heldLocks() == nil; !mayLeaveGuests && !g.idle() {
+	if mayLeaveGuests := permitted && g.heldLocks() == nil; !mayLeaveGuests && !g.idle() {
 		return
 	}
 	if err := g.Disarm(ctx); err != nil {

@@ -13,6 +13,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/audit"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/wiring"
@@ -40,9 +41,10 @@ const (
 // auditor keeps this node's cluster.Audit current, and tests changes before they are activated.
 type auditor struct {
 	*link
-	host    AuditHost // if nil, nothing is tested
-	devices *fenceCommands
-	proofs  proofFile
+	host       AuditHost // if nil, nothing is tested
+	devices    *fenceCommands
+	proofs     proofFile
+	identities identityFile
 
 	fencingDue, routesDue chan struct{}
 
@@ -60,6 +62,7 @@ type auditor struct {
 type identityRound struct {
 	conf *conf.Config
 	node cluster.NodeID
+	host cluster.Identity // as that node had reported it; a new mainboard changes it
 	at   time.Time
 }
 
@@ -67,6 +70,8 @@ func newAuditor(devices *fenceCommands, o Options) *auditor {
 	a := &auditor{link: devices.link, host: o.Audit, devices: devices, proofs: proofFile{filepath.Join(o.StateDir, "fence-tests.json"), o.Self.BootID},
 		fencingDue: make(chan struct{}, 1), routesDue: make(chan struct{}, 1), identifying: make(chan struct{}, 1)}
 	a.sameMembers, a.endMembers = context.WithCancel(context.Background())
+	a.identities = identityFile(filepath.Join(o.StateDir, "bmc-identities.json"))
+	a.current.Host, a.current.BMCs = a.identities.load()
 	var err error
 	if a.current.Tests, err = a.proofs.load(); err != nil {
 		o.Log.Warn("the results of fence_check --prove are ignored", "err", err)
@@ -207,14 +212,15 @@ func (a *auditor) auditFencing(ctx context.Context, requested bool) (settled boo
 		return shared
 	}
 	changed := last.conf != nil && !wiring.SameFencing(last.conf, c, *n)
-	fresh := last.node == n.ID && time.Since(last.at) < identityInterval
+	reported := a.auditResults(ctx)[n.ID].Host
+	fresh := last.node == n.ID && last.host == reported && time.Since(last.at) < identityInterval
 	if fresh && !changed && !requested {
 		return shared
 	}
 	host, bmcs, doubted := a.host.HostIdentity(ctx), map[string]cluster.Identity{}, changed
 	for _, m := range wiring.PowerMethods(c, *n) {
 		if m.BMC != nil {
-			id, err := a.host.BMCIdentity(ctx, *m.BMC)
+			id, err := a.host.BMCIdentity(fence.Periodic(ctx), *m.BMC)
 			bmcs[m.Wiring], doubted = id, doubted || err != nil
 		}
 	}
@@ -224,13 +230,29 @@ func (a *auditor) auditFencing(ctx context.Context, requested bool) (settled boo
 	if ctx.Err() != nil {
 		return false
 	}
-	a.identified = identityRound{c, n.ID, time.Now()}
-	return a.amendAudit(context.WithoutCancel(ctx), func(own *cluster.Audit) {
+	a.identified = identityRound{c, n.ID, reported, time.Now()}
+	shared = a.amendAudit(context.WithoutCancel(ctx), func(own *cluster.Audit) {
 		for wiring, id := range bmcs { // a BMC that does not answer has not moved
 			bmcs[wiring] = cmp.Or(id, own.BMCs[wiring])
 		}
+		keepAbsentBMCs(c, v.Members, own.BMCs, bmcs)
 		own.Host, own.BMCs = host, bmcs
 	})
+	if err := a.identities.save(ctx, host, bmcs); err != nil {
+		a.log.Warn("cannot store the identities of the BMCs", "err", err)
+	}
+	return shared
+}
+
+// keepAbsentBMCs copies the identities that no member reads any more, because startup fencing may need them.
+func keepAbsentBMCs(c *conf.Config, members cluster.NodeIDs, from, to map[string]cluster.Identity) {
+	for _, n := range c.Nodes {
+		for _, m := range wiring.PowerMethods(c, n) {
+			if id, known := from[m.Wiring]; known && !members.Has(n.ID) {
+				to[m.Wiring] = id
+			}
+		}
+	}
 }
 
 // refreshAudits has all members repeat their tests, and waits for those of the fence devices.

@@ -18,6 +18,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/startguard"
@@ -172,6 +173,8 @@ type Options struct {
 	Keyring Keyring
 	// FenceRunner runs fence agents for fence_node and fence_check. If it is nil, both are refused.
 	FenceRunner FenceRunner
+	// Logins are those of the FenceRunner, which the members share. It may be nil.
+	Logins *fence.Logins
 	// Audit tests BMCs and migration paths. It may be nil, and needs FenceRunner.
 	Audit AuditHost
 	// WatchdogKills returns the VMs that the watchdog process has killed since the previous call. It may be nil.
@@ -287,7 +290,12 @@ func New(o Options, config string) *Daemon {
 	}
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
-	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner}
+	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner, witness: o.Witness}
+	if o.Logins != nil {
+		o.Logins.Share = func(ctx context.Context, login fence.Login) {
+			l.broadcastUnreplicated(ctx, unreplicated{Login: &login})
+		}
+	}
 	d.auditor = newAuditor(&d.fenceCommands, o)
 	d.fenceCommands.checked = d.refreshAudits
 	d.configHistory = configHistory{link: l, o: &o}
@@ -344,8 +352,8 @@ func (d *Daemon) StandIn() (s local.StandIn, config string, ok bool) {
 	return s, d.core.Text(), ok
 }
 
-// NeedsWatchdog is local.Core.NeedsWatchdog. Call it only after Run has returned local.ErrLeft.
-func (d *Daemon) NeedsWatchdog() bool { return d.core.NeedsWatchdog() }
+// MayDisarm is local.Core.MayDisarm. Call it only after Run has returned local.ErrLeft.
+func (d *Daemon) MayDisarm() bool { return d.core.MayDisarm() }
 
 // Run runs the daemon until ctx is canceled, the daemon has left (local.ErrLeft) or restarts (local.ErrRestart),
 // leaving has timed out (local.ErrOverdue), or a fatal error occurs, such as the loss of corosync. After a fatal error outside

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"fangnetz/internal/core/local"
@@ -12,7 +13,7 @@ import (
 // EpochStore keeps the cluster's stamp on the quorum disk. The stamp holds the latest epoch (the sequence
 // number of a quorum), from which a node learns whether its stored state is current.
 type EpochStore interface {
-	// Epoch returns the latest stamp that any node has stored.
+	// Epoch returns the latest stamp that any node has stored. The stamp is also valid with cluster.ErrNoVote.
 	Epoch(ctx context.Context) (cluster.EpochStamp, error)
 	// StoreEpoch writes this node's stamp. If that fails, the next disk heartbeat writes it.
 	StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) error
@@ -32,8 +33,11 @@ func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgm
 	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
 	defer cancel()
 	stamp, err := x.EpochStore.Epoch(ctx)
-	if err == nil {
+	if err == nil || a.WithoutVote && errors.Is(err, cluster.ErrNoVote) {
 		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed, Serial: stamp.Serial}
+	}
+	if a.Last {
+		return rgmanager.DiskEpoch{Ring: a.Ring, Unreadable: true}
 	}
 	// With quorum, no warning is needed, because the status of the quorum device shows the problem.
 	if !a.Quorate {

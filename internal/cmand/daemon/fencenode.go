@@ -37,6 +37,7 @@ type FenceRunner interface {
 type fenceCommands struct {
 	*link
 	runner          FenceRunner           // if nil, fence_node and fence_check are refused
+	witness         Witness               // may be nil
 	checked         func(context.Context) // called after all members have queried the devices
 	checkingDevices atomic.Bool           // whether fence_check is querying the devices from this node
 }
@@ -65,7 +66,7 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	}) {
 		return wire.FenceAnswer{}, errStopping
 	}
-	r := fenceRun{f.runner, c, node, f.self}
+	r := fenceRun{verifiedRunner{f.runner, f.link, f.witness}, c, node, f.self}
 	by := server.Caller(ctx)
 	f.log.Warn("fence_node", "action", q.Action, "node", node.Name, "by", by)
 	var a wire.FenceAnswer

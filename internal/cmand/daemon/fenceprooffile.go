@@ -50,13 +50,18 @@ func (f proofFile) load() (map[string]cluster.FenceTest, error) {
 }
 
 func (f proofFile) save(ctx context.Context, tests map[string]cluster.FenceTest, pending string) error {
-	text, err := json.Marshal(storedProofs{proofFormat, tests, pending, time.Now().Unix(), f.bootID})
+	return saveInTime(ctx, f.path, storedProofs{proofFormat, tests, pending, time.Now().Unix(), f.bootID})
+}
+
+// saveInTime writes a value as JSON, and abandons a write that hangs.
+func saveInTime[T storedProofs | storedIdentities](ctx context.Context, path string, value T) error {
+	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errors.New("the write of "+f.path+" hangs"))
+	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errors.New("the write of "+path+" hangs"))
 	defer cancel()
-	_, err = wait.Call(ctx, func(context.Context) (any, error) { return nil, atomicfile.WriteFile(f.path, text, 0o644) })
+	_, err = wait.Call(ctx, func(context.Context) (any, error) { return nil, atomicfile.WriteFile(path, text, 0o644) })
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -20,7 +20,7 @@ import (
 // fenceProblem returns why no method of a node passed a status query, or "" if a method passed or the node
 // has none. The watchdog has no status. It passes if it is armed, and is otherwise left out.
 func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun, armed bool) (problem string) {
-	isWatchdog := func(r wire.FenceRun) bool { return path.Base(r.Agent) == "fence_watchdog" }
+	isWatchdog := func(r wire.FenceRun) bool { return conf.AgentKind(r.Agent) == conf.FenceWatchdog }
 	for method := range slices.Backward(n.Fence) {
 		own := func(r wire.FenceRun) bool { return r.Node == n.Name && r.Method == method }
 		if !armed && slices.ContainsFunc(runs, func(r wire.FenceRun) bool { return own(r) && isWatchdog(r) }) {
@@ -37,12 +37,11 @@ func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun, armed bool)
 
 // deviceFault returns "device: cause" if a status query shows that the device cannot fence its node, or else "".
 func deviceFault(c *conf.Config, r wire.FenceRun, nodeRuns bool) string {
-	agent := path.Base(r.Agent)
 	switch {
-	case r.Name == "" || agent == "fence_manual" || agent == "fence_watchdog":
+	case r.Name == "" || conf.AgentKind(r.Agent).BuiltIn():
 	case !r.OK():
 		return strings.ToValidUTF8(fmt.Sprintf("%.400s", cluster.DeviceFailure(r.Name, c.Secrets.Redact(r.Error))), "")
-	case r.Result == "status off" && nodeRuns && conf.SwitchesPower(agent):
+	case r.Result == "status off" && nodeRuns && conf.SwitchesPower(r.Agent):
 		return r.Name + ": it reports that the running node is off"
 	}
 	return ""
@@ -122,7 +121,7 @@ func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
 func (f *fenceCommands) QueryDevices(ctx context.Context, c *conf.Config, victim conf.Node) {
 	var runs []wire.FenceRun
 	for method := range victim.Fence {
-		runs = append(runs, fenceRun{f.runner, c, victim, f.self}.ask(ctx, method)...)
+		runs = append(runs, fenceRun{f.runner, c, victim, f.self}.ask(fence.Periodic(ctx), method)...)
 	}
 	f.shareFenceResults(ctx, c, []conf.Node{victim}, runs, true)
 }

@@ -15,6 +15,16 @@ import (
 type Witness interface {
 	// AwaitEnded returns nil once the node's watchdog has ended its workloads, and an error when ctx ends.
 	AwaitEnded(ctx context.Context, node cluster.NodeID) error
+	// Pulse returns what the witness shows of the other node.
+	Pulse(ctx context.Context) cluster.Pulse
+}
+
+// pulseOf accepts a nil witness.
+func pulseOf(ctx context.Context, w Witness) cluster.Pulse {
+	if w == nil {
+		return cluster.Pulse{}
+	}
+	return w.Pulse(ctx)
 }
 
 // errWitnessed ends a fence agent that is no longer needed.
@@ -93,8 +103,11 @@ type Network interface {
 }
 
 func (x *Executor) checkReachable(ctx context.Context, a local.CheckReachable) (l local.ReachabilityChecked) {
+	if a.ReadsWitness {
+		l.Pulse = pulseOf(ctx, x.Witness)
+	}
 	switch {
-	case x.Network == nil:
+	case x.Network == nil || a.WasSilent:
 	case !a.AfterAgent():
 		l.Member, l.Reachable, l.Err = x.Network.Reaches(ctx, a.Victim)
 	default:

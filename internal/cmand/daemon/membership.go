@@ -46,7 +46,7 @@ func (d *Daemon) Membership(ctx context.Context) (cluster.VoteTable, error) {
 		c = d.conf()
 		m = membership(c, d.core.View(), d.entered)
 		m.Local, m.Manager = d.self, d.core.Manager() != nil
-		awaitsState = m.Manager && len(d.core.Manager().Stale.Awaited) > 0
+		awaitsState = m.Manager && d.core.Manager().Stale.Waits()
 		m.LoopLag = d.late.longest(time.Now()).Milliseconds()
 		m.Leaving, m.Device = d.core.Leaving(), d.device
 	}) {

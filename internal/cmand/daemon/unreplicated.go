@@ -10,6 +10,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 )
@@ -35,6 +36,7 @@ type unreplicated struct {
 	KeyDone      *keyDone             `json:",omitempty"`
 	KeyLeft      *keyLeft             `json:",omitempty"`
 	KeyFound     *keyFound            `json:",omitempty"`
+	Login        *fence.Login         `json:",omitempty"`
 	PowerOff     *powerOff            `json:",omitempty"`
 }
 
@@ -144,6 +146,9 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 		d.wg.Go(func() {
 			d.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Problem: d.abortHere(ctx, q.Service, q.By)}})
 		})
+	}
+	if l := what.Login; l != nil && a.From != d.self && d.o.Logins != nil {
+		d.o.Logins.Note(*l)
 	}
 	if r := what.Answer; r != nil {
 		if q, ok := d.asked[r.ID]; ok && q.on == a.From {

@@ -16,7 +16,14 @@ type Check struct {
 	DiskMissed uint64 `json:",omitempty"`
 	DiskSerial int64  `json:",omitempty"`
 	Overridden bool   `json:",omitempty"` // cman_tool expected has overridden the check
+	// ByStamp is the verdict, ReadDisk or Wait, for members that depend on no absent node. Otherwise it is Current.
+	ByStamp Verdict `json:",omitempty" since:"14"`
+	// Unreadable is set when such members have given up reading the stamp.
+	Unreadable bool `json:",omitempty" since:"14"`
 }
+
+// Waits reports whether the check keeps the members from forming a quorum.
+func (c Check) Waits() bool { return len(c.Awaited) > 0 || c.ByStamp != Current }
 
 // Verdict says whether members that have enough votes may form a quorum.
 type Verdict int
@@ -26,7 +33,7 @@ const (
 	Current  Verdict = iota // they may, because they cannot have missed a change
 	Unproven                // they may, because cluster.conf or an administrator accepts the risk
 	ReadDisk                // they must wait until the stamp on the quorum disk has been read
-	Wait                    // they must wait until an absent node returns
+	Wait                    // they must wait until an absent node returns, or an administrator ends the wait
 )
 
 // Prove decides whether the members may form a quorum, and records the nodes that they must wait for in
@@ -35,6 +42,8 @@ func (t *Tracker) Prove(v View, latest uint64) Verdict {
 	absent := v.absent()
 	couldRunAlone := v.Conf.CouldFormQuorum(absent) || t.Roster.Shrinks && slices.ContainsFunc(absent, t.Roster.Has)
 	switch {
+	case !couldRunAlone && v.AlwaysReadsStamp && v.hasStamp():
+		return t.proveByStamp(v, latest)
 	case !v.Conf.DisjointQuorums() || !couldRunAlone:
 		return Current
 	case v.keepsRoster() && t.provenCurrent(v, latest):
@@ -46,6 +55,27 @@ func (t *Tracker) Prove(v View, latest uint64) Verdict {
 		return ReadDisk
 	}
 	return Wait
+}
+
+// proveByStamp judges members that share a node with every earlier quorum. Only a restore or a reinstallation can
+// have put them behind the stamp, because a node stamps only what it has stored.
+func (t *Tracker) proveByStamp(v View, latest uint64) Verdict {
+	ahead := t.Stale.stamp().Needed() > max(latest, t.Latest()) || t.RolledBack(v)
+	switch s := &t.Stale; {
+	case s.DiskRead && !ahead:
+		return Current
+	case s.Overridden || s.Unreadable:
+		return Unproven
+	case s.DiskRead:
+		s.ByStamp = Wait
+	default:
+		s.ByStamp = ReadDisk
+	}
+	return t.Stale.ByStamp
+}
+
+func (c Check) stamp() cluster.EpochStamp {
+	return cluster.EpochStamp{Epoch: c.DiskEpoch, Missed: c.DiskMissed, Serial: c.DiskSerial}
 }
 
 // provenCurrent reports whether the roster and the stamp show that the members have missed no change.
@@ -68,7 +98,7 @@ func (t *Tracker) provenCurrent(v View, latest uint64) bool {
 
 // BehindDisk reports whether the stamp that was read shows a change that the members have missed.
 func (t *Tracker) BehindDisk() bool {
-	return cluster.EpochStamp{Epoch: t.Stale.DiskEpoch, Missed: t.Stale.DiskMissed}.Needed() > t.Latest()
+	return t.Stale.stamp().Needed() > t.Latest()
 }
 
 // RolledBack reports whether the stamp that was read shows a change that the members no longer have. The result
@@ -96,5 +126,5 @@ func (t *Tracker) ViewChanges(v View, ring cluster.RingID, quorate bool, members
 	case !quorate:
 		t.Stale = Check{Overridden: t.Stale.Overridden}
 	}
-	t.Stale.Awaited = nil
+	t.Stale.Awaited, t.Stale.ByStamp = nil, Current
 }

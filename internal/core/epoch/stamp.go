@@ -8,7 +8,7 @@ import "fangnetz/internal/model/cluster"
 func (t *Tracker) AwaitsDisk(v View) bool { return t.awaitsProof(v) || t.epochStampPending(v) }
 
 func (t *Tracker) awaitsProof(v View) bool {
-	return len(t.Stale.Awaited) > 0 && v.Conf.QuorumDisk != nil && !t.Stale.DiskRead
+	return t.Stale.Waits() && v.Conf.QuorumDisk != nil && !t.Stale.DiskRead
 }
 
 func (t *Tracker) epochStampPending(v View) bool {
@@ -30,6 +30,13 @@ func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.EpochStamp
 		t.StampedEpoch = t.EpochStamp().Needed()
 	default:
 		t.StampedEpoch = stamp.Needed()
+	}
+}
+
+// DiskUnreadable handles a member's report that it has tried in vain to read the stamp.
+func (t *Tracker) DiskUnreadable(v View, ring cluster.RingID) {
+	if t.Stale.ByStamp == ReadDisk && ring == v.Ring {
+		t.Stale.Unreadable = true
 	}
 }
 

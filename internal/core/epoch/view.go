@@ -24,6 +24,8 @@ type View struct {
 	Manual   bool // cman_tool expected has set the expected votes
 	Updating bool // a configuration update is in progress
 	Shrinks  bool // the update lowers the votes needed for quorum
+
+	AlwaysReadsStamp bool // the members read the stamp even if no absent node can have run without them
 }
 
 // Node holds the facts about one node.
@@ -83,6 +85,6 @@ func (v View) keepsRoster() bool { return v.Conf.WaitsIfStale() }
 func (v View) ProvesByRoster() bool { return v.keepsRoster() && v.Conf.QuorumDisk == nil }
 
 // WritesEpochStamp reports whether a new epoch must be written to the quorum disk when a node misses a state change.
-func (v View) WritesEpochStamp() bool {
-	return v.Quorate && v.keepsRoster() && v.Conf.QuorumDisk != nil
-}
+func (v View) WritesEpochStamp() bool { return v.Quorate && v.hasStamp() }
+
+func (v View) hasStamp() bool { return v.keepsRoster() && v.Conf.QuorumDisk != nil }

@@ -42,7 +42,8 @@ type Core struct {
 	left         int       // services on this node plus the cluster's remaining stop work, when leaveBy was set
 	evacuating   bool      // whether leaveBy allows for rgmanager.LongestEvacuation
 	released     bool      // the manager has allowed this node to leave
-	overdue      bool      // this node runs no services, and its wait for other nodes has timed out
+	disarming    disarming
+	overdue      bool // this node runs no services, and its wait for other nodes has timed out
 
 	restart restart
 
@@ -58,6 +59,7 @@ type Core struct {
 	rewriteAt                     time.Time // when to retry writing cluster.conf; zero if the file is current
 	pollAt                        time.Time // without quorum, when to check for services that still run; zero if not planned
 	diskEpochAt                   time.Time // earliest time for the next read of the quorum disk
+	stampBy                       time.Time // when to give up a read of the stamp that the members can do without; zero if there is none
 	readyAt                       time.Time // when to probe the booting guests again; zero if there are none
 	timers                        []timer
 

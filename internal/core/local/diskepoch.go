@@ -1,6 +1,9 @@
 package local
 
 import (
+	"time"
+
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -8,9 +11,11 @@ import (
 
 // ReadDiskEpoch is the task that reads the epoch on the quorum disk. Its result is rgmanager.DiskEpoch.
 type ReadDiskEpoch struct {
-	On      cluster.NodeID
-	Ring    cluster.RingID
-	Quorate bool
+	On          cluster.NodeID
+	Ring        cluster.RingID
+	Quorate     bool
+	WithoutVote bool // the stamp counts even if this node does not cast the disk's vote
+	Last        bool // a failure is reported, and ends the wait
 }
 
 // Node returns the node that runs the task.
@@ -19,11 +24,19 @@ func (a ReadDiskEpoch) Node() cluster.NodeID { return a.On }
 func (ReadDiskEpoch) String() string { return "read the epoch on the quorum disk" }
 
 // requestDiskEpoch starts a read of the quorum disk while the manager waits for the epoch stored there. Reads
-// start at least half a heartbeat interval apart.
+// start at least half a heartbeat interval apart. Members that can do without the disk try for one lease, which
+// outlasts a path failover.
 func (c *Core) requestDiskEpoch() {
-	if m := c.replica.Manager(); c.InStep() && c.persisting == 0 && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
+	m := c.replica.Manager()
+	optional := c.InStep() && m.Stale.ByStamp == epoch.ReadDisk
+	if !optional {
+		c.stampBy = time.Time{}
+	} else if c.stampBy.IsZero() {
+		c.stampBy, c.diskEpochAt = c.now.Add(c.Conf().QuorumDisk.Lease), c.now
+	}
+	if c.InStep() && c.persisting == 0 && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
 		c.diskEpochAt = c.now.Add(replica.HeartbeatInterval / 2)
-		c.start(c.task(ReadDiskEpoch{c.local, m.Ring, m.Quorate}, ""))
+		c.start(c.task(ReadDiskEpoch{On: c.local, Ring: m.Ring, Quorate: m.Quorate, WithoutVote: optional, Last: optional && c.now.After(c.stampBy)}, ""))
 	}
 }
 

@@ -94,6 +94,8 @@ func (c *Core) leaveTimedOut() {
 	switch m := c.replica.Manager(); {
 	case m == nil: // this node has started nothing
 		c.finish(ErrLeft)
+	case c.disarming.sweep != nil: // libvirt does not answer
+		c.swept(Polled{})
 	case m.OnlyVotes(c.local) && !c.overdue:
 		c.log(LevelError, "the other nodes have not stopped their services and storage in time; leaving although they need this node's vote")
 		c.overdue, c.leaveBy = true, c.now.Add(leaveTime)
@@ -141,20 +143,10 @@ func (c *Core) depart() {
 	// If this node is in a quorum whose manager has not allowed it to leave, it stays until that manager has
 	// stopped its services gracefully.
 	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) {
-		if !c.awaitStorageStop() {
+		if !c.awaitSweep() && !c.awaitStorageStop() {
 			c.finish(ErrLeft)
 		}
 	}
-}
-
-// NeedsWatchdog reports whether the watchdog process must still end what runs on this node after ErrLeft. No quorum
-// has then seen the departure, so the other nodes may rely on that process. A stop may have failed or been refused.
-func (c *Core) NeedsWatchdog() bool {
-	joined := c.replica.Manager() != nil
-	unseen := !joined || !c.lostAt.IsZero()
-	restarted := !c.self.Left && c.self.Intent.BootID == c.self.BootID
-	ranServices := joined && c.hadQuorum || restarted
-	return unseen && ranServices && !c.Disarmed()
 }
 
 // occupants counts the services that keep this node from leaving. These are the services that it owns, that

@@ -52,6 +52,8 @@ type Task struct {
 	records  map[string]rgmanager.Ownership
 	// unverified is set on a power Fence until its victim is known to have stopped sending packets.
 	unverified bool
+	// pulse is what the witness showed of the victim when a fence method began.
+	pulse cluster.Pulse
 }
 
 // execute carries out one of this node's actions, or starts a task for it.
@@ -117,7 +119,9 @@ func (c *Core) execute(a rgmanager.Action) {
 	case rgmanager.Wait:
 		c.timers = append(c.timers, timer{c.now.Add(a.For), a.ID, a.Backoff != rgmanager.NoBackoff})
 	case rgmanager.Depart:
-		c.released = true
+		if c.released = true; a.Disarm {
+			c.permitDisarming()
+		}
 	default:
 		c.log(LevelError, "internal error: unsupported action", "what", a.String())
 	}
@@ -248,6 +252,8 @@ func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 		if seen, ok := ev.(Polled); ok && c.polling[a.VM] == t {
 			delete(c.polling, a.VM)
 			c.polled(t, seen)
+		} else if t == c.disarming.sweep {
+			c.swept(seen)
 		}
 	case CheckReachable:
 		if l, ok := ev.(ReachabilityChecked); ok {

@@ -6,18 +6,22 @@ import (
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // A fence agent can report success while the victim keeps running, for example when it is
 // configured with the wrong outlet. The manager detects the false success if the victim is a member.
 // For a victim outside the membership, the fencing node holds the result back until the
-// victim stops sending on the cluster network.
+// victim stops sending on the cluster network. With a witness, its heartbeats there must end too.
 
 // CheckReachable checks whether the victim of a fence operation sends packets.
 type CheckReachable struct {
 	rgmanager.Fence
-	result   *rgmanager.Fenced // the success that is held back; nil while the agent runs
-	deadline time.Time         // when the victim must have stopped sending
+	ReadsWitness bool              // the victim must also stop writing to the witness
+	WasSilent    bool              // the victim sent no packets when the agent began
+	result       *rgmanager.Fenced // the success that is held back; nil while the agent runs
+	deadline     time.Time         // when the victim must have stopped sending
 }
 
 // AfterAgent reports whether the fence agent has already reported success.
@@ -30,6 +34,7 @@ type ReachabilityChecked struct {
 	rgmanager.Event   // always nil; the result is never multicast
 	Member, Reachable bool
 	Err               error
+	Pulse             cluster.Pulse
 }
 
 // beginFence runs a fence method. It checks for packets from the victim while the agent runs, because a dead
@@ -41,18 +46,26 @@ func (c *Core) beginFence(a rgmanager.Fence) {
 	c.fencing[a.Op] = t
 	c.start(t)
 	if t.unverified {
-		c.start(c.task(CheckReachable{Fence: a}, ""))
+		c.start(c.task(CheckReachable{Fence: a, ReadsWitness: endsPulse(t.Conf, a)}, ""))
 	}
+}
+
+// endsPulse reports whether a fence method must end the victim's heartbeats on a witness. A watchdog may only kill
+// the VMs.
+func endsPulse(c *conf.Config, a rgmanager.Fence) bool {
+	n := c.NodeByID(a.Victim)
+	return c.HasWitness() && n != nil && a.Method < len(n.Fence) && c.KindOf(n.Fence[a.Method]) == conf.FencePower
 }
 
 // holdForVerification reports whether the result of a fence method is a success that must be
 // verified first, and begins the verification.
 func (c *Core) holdForVerification(t *Task, a rgmanager.Fence, ev rgmanager.Event) bool {
 	result, ok := ev.(rgmanager.Fenced)
-	if !ok || result.Error != "" || !t.unverified || c.fencing[a.Op] != t {
+	readsWitness := ok && !result.Witnessed && endsPulse(t.Conf, a)
+	if settled := !t.unverified && !readsWitness; !ok || result.Error != "" || settled || c.fencing[a.Op] != t {
 		return false
 	}
-	c.start(c.task(CheckReachable{Fence: a, result: &result, deadline: c.now.Add(c.timeouts().Confirm)}, ""))
+	c.start(c.task(CheckReachable{Fence: a, ReadsWitness: readsWitness, WasSilent: !t.unverified, result: &result, deadline: c.now.Add(c.timeouts().Confirm)}, ""))
 	return true
 }
 
@@ -64,11 +77,11 @@ func (c *Core) listened(a CheckReachable, l ReachabilityChecked) {
 		return // the fence operation was cancelled
 	}
 	if a.result == nil {
-		t.unverified = l.Err != nil || l.Reachable
+		t.unverified, t.pulse = l.Err != nil || l.Reachable, l.Pulse
 		return
 	}
 	result := *a.result
-	if mayRunOutside := l.Err != nil || l.Reachable && !l.Member; mayRunOutside {
+	if mayRunOutside := l.Err != nil || l.Reachable && !l.Member; mayRunOutside || l.Pulse.Continues(t.pulse) {
 		if c.now.Before(a.deadline) {
 			c.start(c.task(a, ""))
 			return
@@ -76,6 +89,8 @@ func (c *Core) listened(a CheckReachable, l ReachabilityChecked) {
 		result.Error = "the agent reported success, but the node still answers on the cluster network"
 		if l.Err != nil {
 			result.Error = "the agent reported success, but that cannot be verified: " + l.Err.Error()
+		} else if !mayRunOutside {
+			result.Error = cluster.StillWrites
 		}
 		if result.Attempts = slices.Clone(result.Attempts); len(result.Attempts) > 0 {
 			result.Attempts[len(result.Attempts)-1].Error = result.Error

@@ -140,6 +140,9 @@ func (r *Replica) Applied() uint64 { return r.applied }
 // SetUnfenced records that this node is unfenced, for its hello in later view changes.
 func (r *Replica) SetUnfenced() { r.self.Unfenced = true }
 
+// WithdrawWatchdog makes this node announce no watchdog in later view changes.
+func (r *Replica) WithdrawWatchdog() { r.self.Watchdog = 0 }
+
 // SetIntent records the administrators' settings that this node has stored, for its hello in later view
 // changes.
 func (r *Replica) SetIntent(i rgmanager.Intent) { r.self.Intent, r.self.Warm = i, true }

@@ -164,6 +164,8 @@ type (
 	// Depart allows the cmand of a leaving node to exit, because no managed service runs there.
 	Depart struct {
 		On cluster.NodeID
+		// Disarm is set if no quorum will rely on the node's watchdog, so that services may stay behind.
+		Disarm bool
 	}
 
 	// Reply returns the result of a Request, Proposed or Acknowledged event, or of fence_node, to the

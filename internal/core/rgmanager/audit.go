@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 )
 
 // Audited replaces the audit of a node.
@@ -37,6 +39,26 @@ func (m *Manager) Audits() map[cluster.NodeID]cluster.Audit {
 	return all
 }
 
+var whyMiswired = reason.Define("miswired", "{0}, so it is not used")
+
+// Miswired returns why a fence method is known not to end its node, or "". The audits of lost nodes count too.
+func (m *Manager) Miswired(id cluster.NodeID, method conf.FenceMethod) string {
+	known := wiring.Results{}
+	for by, n := range m.allNodes {
+		if n.Audit != nil {
+			known[by] = *n.Audit
+		}
+	}
+	if len(known) == 0 {
+		return ""
+	}
+	n := conf.Node{Name: m.nodeName(id), Fence: []conf.FenceMethod{method}}
+	if tested := wiring.PowerMethods(m.conf, n); len(tested) > 0 {
+		return known.Miswired(m.conf, n, tested[0])
+	}
+	return ""
+}
+
 // addFencingDefects completes a report with the fence methods that cannot work, even if another method can.
 func (m *Manager) addFencingDefects(report *cluster.Protection) {
 	for _, c := range m.conf.Nodes {
@@ -48,7 +70,7 @@ func (m *Manager) addFencingDefects(report *cluster.Protection) {
 		if fault := m.FenceFault(c.ID); fenceable && fault != "" {
 			add(cluster.DefectFenceDevice, "a fence device of "+c.Name+" does not work: "+fault)
 		}
-		if fenceable && m.LacksWatchdog(m.conf, c.ID) {
+		if fenceable && !n.leaves() && m.LacksWatchdog(m.conf, c.ID) {
 			add(cluster.DefectWatchdog, cluster.NoWatchdog(c.Name))
 		}
 		if fenceable && m.selfFence(n) == 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -17,7 +18,8 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	case m.Maintenance.On || s.Frozen:
 		return nil
 	case !m.Quorate:
-		if len(m.Stale.Awaited) > 0 && m.shouldRun(s) && !(m.LapsedInPlace && m.mayRunOnMember(s)) {
+		routine := m.Stale.ByStamp == epoch.ReadDisk
+		if m.Stale.Waits() && !routine && m.shouldRun(s) && !(m.LapsedInPlace && m.mayRunOnMember(s)) {
 			return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: m.staleProblem()}
 		}
 		return nil

@@ -66,6 +66,7 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 // do without it, or if there is no quorum.
 func (m *Manager) depart() {
 	m.followStop()
+	m.withdrawWatchdogs()
 	for id, n := range m.allNodes {
 		stranded := n.State == ready && m.Stopping && m.Empties(id)
 		if n.State != leaving && !stranded {
@@ -76,7 +77,7 @@ func (m *Manager) depart() {
 		}
 		if !stranded && (!m.Quorate || m.OnlyVotes(id) && m.mayExit(id)) {
 			m.setNodeState(id, released)
-			m.do(Depart{On: id})
+			m.do(Depart{On: id, Disarm: m.mayDisarm(id)})
 		} else if (n.CatchUpBy != 0 || len(m.unresolved(id)) > 0) && !m.timerRuns(departTimer, id) {
 			m.startTimer(3*time.Second, departTimer, id)
 		}

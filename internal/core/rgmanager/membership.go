@@ -34,10 +34,10 @@ func (m *Manager) membership(ev View) {
 		m.forgetQuorum(false)
 		wasQuorate = false
 	}
-	if m.Quorate && !wasQuorate && (m.lacksOwnQuorum() || m.mayBeStale(ev.Latest)) {
+	if m.Quorate && !wasQuorate && (m.lacksOwnQuorum() || m.mayBeStale(ev.Latest, true)) {
 		m.Quorate = false
 	}
-	if m.Quorate && wasQuorate && m.Tracker.LostSyncedNodes(m.epochView()) && m.mayBeStale(ev.Latest) {
+	if m.Quorate && wasQuorate && m.Tracker.LostSyncedNodes(m.epochView()) && m.mayBeStale(ev.Latest, false) {
 		m.Quorate = false
 	}
 	switch {

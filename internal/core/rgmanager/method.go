@@ -103,19 +103,15 @@ func (m *Manager) fenceAction(id cluster.NodeID) Fence {
 
 // selfFencing reports whether a method waits for the victim's own watchdog.
 func (m *Manager) selfFencing(method conf.FenceMethod) bool {
-	return slices.ContainsFunc(m.conf.FenceDevices, func(d conf.FenceDevice) bool {
-		return d.Agent == "fence_watchdog" && slices.ContainsFunc(method.Devices, func(of conf.Device) bool { return of.Name == d.Name })
-	})
+	if m.protocol < featureFenceKinds {
+		return slices.ContainsFunc(m.conf.Resolve(method), func(d conf.FenceDevice) bool { return d.Agent == "fence_watchdog" })
+	}
+	return m.conf.KindOf(method) == conf.FenceWatchdog
 }
 
-// fabric reports whether a method blocks a node's storage access instead of cutting its power. That is the
-// case if the method uses a device that appears in any node's <unfence>.
+// fabric reports whether a method blocks a node's storage access instead of cutting its power.
 func (m *Manager) fabric(method conf.FenceMethod) bool {
-	return slices.ContainsFunc(method.Devices, func(d conf.Device) bool {
-		return slices.ContainsFunc(m.conf.Nodes, func(n conf.Node) bool {
-			return slices.ContainsFunc(unfenceDevices(&n), func(u conf.Device) bool { return u.Name == d.Name })
-		})
-	})
+	return m.conf.KindOf(method) == conf.FenceFabric
 }
 
 // ineffective returns why a method cannot fence the victim even though its agent would report success. It
@@ -127,6 +123,9 @@ func (m *Manager) ineffective(method conf.FenceMethod, victim, by cluster.NodeID
 	}
 	if m.selfFencing(method) && m.watchdogKeepsLocks(victim) {
 		return reason.New(whyWatchdogKeepsLocks, m.nodeName(victim))
+	}
+	if defect := m.Miswired(victim, method); defect != "" && m.protocol >= featureMiswired {
+		return reason.New(whyMiswired, defect)
 	}
 	if !m.fabric(method) {
 		return reason.Reason{}

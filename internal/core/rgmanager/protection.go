@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -137,12 +136,9 @@ func (m *Manager) quorumRisk(id cluster.NodeID, deviceProblem string) string {
 func (m *Manager) fencingRisk(id cluster.NodeID) string {
 	cause := m.nodeName(id) + " has no fence device"
 	for _, method := range m.methods(id) {
-		manual := slices.ContainsFunc(m.conf.FenceDevices, func(d conf.FenceDevice) bool {
-			return path.Base(d.Agent) == "fence_manual" && slices.ContainsFunc(method.Devices, func(of conf.Device) bool { return of.Name == d.Name })
-		})
 		switch ineffective := m.ineffective(method, id, m.memberAfter(id)); {
 		case len(method.Devices) == 0:
-		case manual:
+		case m.conf.KindOf(method) == conf.FenceManual:
 			cause = "fencing of " + m.nodeName(id) + " waits for fence_ack_manual"
 		case m.selfFencing(method) && m.selfFence(m.node(id)) == 0:
 			cause = "the watchdog cannot fence " + m.nodeName(id)

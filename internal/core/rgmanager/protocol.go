@@ -1,11 +1,21 @@
 package rgmanager
 
+import "fangnetz/internal/core/epoch"
+
 // OldestProtocol and NewestProtocol are the range of protocol versions that this release supports. A version
 // defines the events, the replicated state and the decisions made from them. The cluster uses the newest
 // version that all members support (View.Protocol).
 const (
 	OldestProtocol = 13 // release 0.6.0
 	NewestProtocol = 14 // release 0.7.0
+)
+
+// The features of protocol 14.
+const (
+	featureFenceKinds = 14 // fence_watchdog is recognized in any directory
+	featureDisarm     = 14 // a node that leaves services behind first has a quorum store that it has no watchdog
+	featureReadStamp  = 14 // every new quorum reads the stamp, also one of all nodes
+	featureMiswired   = 14 // a fence method that is known not to end its node is skipped
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -15,5 +25,8 @@ func (m *Manager) speak(protocol int) {
 	}
 	if protocol != 0 {
 		m.protocol = protocol
+	}
+	if m.protocol < featureReadStamp {
+		m.Stale.ByStamp, m.Stale.Unreadable = epoch.Current, false
 	}
 }

@@ -17,14 +17,27 @@ type DiskEpoch struct {
 	Epoch  uint64
 	Missed uint64 `json:",omitempty"`
 	Serial Time   `json:",omitempty"`
+	// Unreadable is set in place of a stamp if the sender has given up.
+	Unreadable bool `json:",omitempty" since:"14"`
+}
+
+// Since returns the protocol version that the event needs.
+func (e DiskEpoch) Since() int {
+	if e.Unreadable {
+		return featureReadStamp
+	}
+	return 0
 }
 
 func (DiskEpoch) kind() string     { return "disk epoch" }
 func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum disk", e.Epoch) }
 
 func (m *Manager) diskEpochRead(ev DiskEpoch) {
-	stamp := cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed}
-	stamp.Serial = ev.Serial
+	if ev.Unreadable {
+		m.Tracker.DiskUnreadable(m.quorumView(), ev.Ring)
+		return
+	}
+	stamp := cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed, Serial: ev.Serial}
 	if m.allBehindDisk(ev) {
 		m.warnStale("the quorum disk shows a later epoch than any node has, as after a restore; check that the VMs use their newest disks")
 	}
@@ -32,8 +45,8 @@ func (m *Manager) diskEpochRead(ev DiskEpoch) {
 	m.raiseSerial(stamp.Serial) // a quorum that continues from older state is current from now on
 }
 
-// allBehindDisk reports whether a quorum of all nodes has read an epoch that none of them has. No node is left to
-// wait for.
+// allBehindDisk reports whether a quorum of all nodes has read an epoch that none of them has. It has then formed
+// while the disk was unreadable, or with protocol 13.
 func (m *Manager) allBehindDisk(ev DiskEpoch) bool {
 	complete := m.Quorate && len(m.nodesWhere((*node).isMember)) == len(m.nodeIDs())
 	awaited := ev.Ring == m.Ring && m.AwaitsDiskEpoch()
@@ -97,18 +110,30 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 }
 
 // mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum. `latest`
-// is the highest epoch that a member has stored.
-func (m *Manager) mayBeStale(latest uint64) bool {
-	verdict := m.Tracker.Prove(m.epochView(), latest)
+// is the highest epoch that a member has stored. `forming` is false for a quorum that continues.
+func (m *Manager) mayBeStale(latest uint64, forming bool) bool {
+	v := m.epochView()
+	v.AlwaysReadsStamp = forming && m.protocol >= featureReadStamp
+	verdict := m.Tracker.Prove(v, latest)
 	switch verdict {
 	case epoch.Unproven:
-		absent := m.nodesWhere(func(n *node) bool { return !n.isMember() })
-		m.warnStale(fmt.Sprintf("continuing with config_version %d without %s; any changes to cluster.conf, service settings and VMs that are stored only there are not applied",
-			m.conf.Version, m.names(absent)))
+		m.warnStale(m.unprovenWarning())
 	case epoch.Wait:
 		m.warnStale("waiting: " + m.staleProblem())
 	}
 	return verdict == epoch.ReadDisk || verdict == epoch.Wait
+}
+
+// unprovenWarning says what a quorum risks that forms without proof.
+func (m *Manager) unprovenWarning() string {
+	switch absent := m.nodesWhere(func(n *node) bool { return !n.isMember() }); {
+	case len(absent) > 0 && !m.Stale.Unreadable:
+		return fmt.Sprintf("continuing with config_version %d without %s; any changes to cluster.conf, service settings and VMs that are stored only there are not applied",
+			m.conf.Version, m.names(absent))
+	case m.Stale.DiskRead:
+		return "continuing without the later changes that the quorum disk shows"
+	}
+	return "continuing without reading the quorum disk, so a restore of the nodes would go unnoticed"
 }
 
 func (m *Manager) warnStale(text string) {
@@ -116,10 +141,16 @@ func (m *Manager) warnStale(text string) {
 	m.addHistory(cluster.Entry{What: "quorum", Result: cluster.Warning, Reason: text})
 }
 
-// staleProblem explains why the members are waiting for absent nodes, and what the administrator can do. It
+// staleProblem explains why the members are waiting, and what the administrator can do. It
 // returns "" if they are not waiting.
 func (m *Manager) staleProblem() string {
-	if len(m.Stale.Awaited) == 0 {
+	switch {
+	case m.Stale.ByStamp == epoch.ReadDisk:
+		return fmt.Sprintf("the members are reading the quorum disk; if it does not answer within %v, they continue without it", m.conf.QuorumDisk.Lease)
+	case m.Stale.ByStamp == epoch.Wait:
+		return "the quorum disk shows changes that no member has, as after a restore or a reinstallation; " +
+			"check that each VM's definition names its newest disks (see qdisk(5)), then run 'cman_tool expected -e 1'"
+	case len(m.Stale.Awaited) == 0:
 		return ""
 	}
 	evidence := "may have run the cluster more recently"

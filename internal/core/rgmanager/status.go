@@ -38,7 +38,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 	for _, n := range m.conf.Nodes {
 		member(n.ID, n.Name, true)
 	}
-	if i := slices.IndexFunc(st.Members, func(o cluster.Member) bool { return o.Local }); i >= 0 && len(m.Stale.Awaited) > 0 {
+	if i := slices.IndexFunc(st.Members, func(o cluster.Member) bool { return o.Local }); i >= 0 && m.Stale.Waits() {
 		st.Members[i].Problem = m.staleProblem()
 	}
 	for _, id := range m.nodeIDs() {

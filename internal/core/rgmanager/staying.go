@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,13 +17,23 @@ import (
 const catchUpTime = 30 * time.Second
 
 // mayExit reports whether a leaving node that runs no managed service may exit. It starts and ends the node's
-// wait for the VM records to be stored.
+// wait for the VM records, and the withdrawal of a watchdog, to be stored.
 func (m *Manager) mayExit(id cluster.NodeID) bool {
 	n := m.node(id)
 	staying := m.nodesWhere(func(n *node) bool { return n.stays() && !n.DeviceUnreported })
-	if !m.quorateAlone(staying) {
+	continues := m.quorateAlone(staying)
+	if !continues && !m.clusterStopped() {
 		n.CatchUpBy = 0
-		return m.clusterStopped()
+		return false
+	}
+	if m.awaitsWithdrawal() {
+		if n.CatchUpBy = cmp.Or(n.CatchUpBy, m.Now+catchUpTime.Milliseconds()); m.Now < n.CatchUpBy {
+			return false
+		}
+	}
+	if !continues {
+		n.CatchUpBy = 0
+		return true
 	}
 	behind := filter(staying, m.needsLeavers)
 	switch {

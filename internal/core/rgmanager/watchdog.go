@@ -10,7 +10,7 @@ import (
 
 // The Intent holds each node's watchdog timeout, so that a quorum can fence a node by its watchdog without
 // having seen it. A node that joins with a slower watchdog, or with none, gets no services until every later
-// quorum is certain to know that.
+// quorum is certain to know that. A node that leaves services behind waits for the same before it disarms.
 
 var whyWatchdogUnstored = reason.Define("watchdog-unstored", "its watchdog has changed, and too few nodes have saved that; check the state directory on each node")
 
@@ -31,11 +31,46 @@ func (m *Manager) watchdogKeepsLocks(victim cluster.NodeID) bool {
 	return m.anyNode((*node).runsDLM) && unstored
 }
 
-// restoreWatchdogs gives the absent nodes of a forming quorum their stored timeouts.
+// restoreWatchdogs gives the absent nodes of a forming quorum their stored timeouts. A node that these members have
+// seen may since have given up its watchdog in another quorum.
 func (m *Manager) restoreWatchdogs() {
-	for _, id := range m.nodesWhere(func(n *node) bool { return n.Incarnation == 0 }) {
-		m.node(id).Watchdog = m.Watchdogs[id]
+	for id, n := range m.allNodes {
+		weakened := !n.isMember() && weaker(m.Watchdogs[id], n.Watchdog) && m.protocol >= featureDisarm
+		if n.Incarnation == 0 || weakened {
+			n.Watchdog = m.Watchdogs[id]
+		}
 	}
+}
+
+// weaker reports whether a watchdog timeout promises less than an earlier one. 0 promises nothing.
+func weaker(timeout, earlier int64) bool { return earlier != 0 && (timeout == 0 || timeout > earlier) }
+
+// LeavesBehind reports whether a service may be running on a node.
+func (m *Manager) LeavesBehind(id cluster.NodeID) bool { return len(m.leftBehind(id)) > 0 }
+
+// withdrawWatchdogs has the members store that a node has no watchdog, if it is about to leave services behind.
+func (m *Manager) withdrawWatchdogs() {
+	if !m.Quorate || m.protocol < featureDisarm {
+		return
+	}
+	for id, n := range m.allNodes {
+		if n.State == leaving && n.Watchdog != 0 && m.OnlyVotes(id) && m.LeavesBehind(id) {
+			n.Watchdog = 0
+			m.updateWatchdogs()
+			n.WatchdogChanged = m.Revision
+		}
+	}
+}
+
+// awaitsWithdrawal reports whether a leaving node still needs the quorum to store that it has no watchdog.
+func (m *Manager) awaitsWithdrawal() bool {
+	return m.protocol >= featureDisarm && m.anyNode(func(n *node) bool { return n.State == leaving && n.watchdogUnstored() })
+}
+
+// mayDisarm reports whether neither this quorum nor a later one can rely on a member's watchdog.
+func (m *Manager) mayDisarm(id cluster.NodeID) bool {
+	n := m.node(id)
+	return m.Quorate && n.Watchdog == 0 && !n.watchdogUnstored()
 }
 
 // updateWatchdogs brings the stored watchdog timeouts up to date, after a view or a node's report.
@@ -48,12 +83,12 @@ func (m *Manager) updateWatchdogs() {
 	for _, id := range m.nodeIDs() {
 		n, timeout := m.node(id), m.Watchdogs[id]
 		switch {
-		case n.isMember() && timeout != 0 && (n.Watchdog == 0 || n.Watchdog > timeout):
+		case n.isMember() && weaker(n.Watchdog, timeout):
 			timeout, weakened = n.Watchdog, weakened.With(id)
 		case n.hasReported():
 			timeout = n.Watchdog
-		case n.down() && timeout != 0 && len(m.leftBehind(id)) > 0:
-			timeout = 0 // a cmand that leaves in order disarms the watchdog
+		case n.down() && timeout != 0 && m.LeavesBehind(id):
+			timeout = 0 // release 0.6 disarms without asking
 		}
 		if timeout != 0 {
 			next[id] = timeout

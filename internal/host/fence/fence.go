@@ -27,12 +27,6 @@ var ErrUndefined = errors.New("no fence method is defined")
 // fence_manual.
 var ErrManual = cluster.ErrManual
 
-// The built-in agents, which have no executable.
-const (
-	manual   = "fence_manual"   // an administrator fences the node
-	watchdog = "fence_watchdog" // the node resets itself when it loses quorum
-)
-
 // Fencer runs fence agents. The zero value is ready for use, and its methods are safe for concurrent use.
 // A Fencer caches the agents' metadata.
 type Fencer struct {
@@ -45,6 +39,8 @@ type Fencer struct {
 	Local    cluster.NodeID
 	// KeyFile overrides the file in which fence_scsi records this host's key.
 	KeyFile string
+	// Logins keeps the checks from locking the account of a BMC.
+	Logins Logins
 
 	known sync.Map // metadata cache: *Metadata, keyed by agent file
 	turns sync.Map // locks: chan struct{}, keyed by fencedevice name or by agent file; see Fencer.turn
@@ -117,7 +113,7 @@ func (f *Fencer) lines(ctx context.Context, cfg *conf.Config, victim string, dev
 	for i, d := range devices {
 		l, err := readLine(cfg, victim, d, meta)
 		lines = append(lines, l)
-		if err == nil && l.is(watchdog) && len(devices) > 1 {
+		if err == nil && l.kind() == conf.FenceWatchdog && len(devices) > 1 {
 			err = errors.New("this agent must be the only device in its method")
 		}
 		if err != nil {
@@ -131,9 +127,9 @@ func (f *Fencer) lines(ctx context.Context, cfg *conf.Config, victim string, dev
 // must have reset itself.
 func (f *Fencer) cut(ctx context.Context, cfg *conf.Config, victim string, l line, selfFence time.Duration) error {
 	switch {
-	case l.is(manual):
+	case l.kind() == conf.FenceManual:
 		return ErrManual
-	case !l.is(watchdog):
+	case l.kind() != conf.FenceWatchdog:
 		return f.run(ctx, l, cfg, nil)
 	case selfFence <= 0:
 		return fmt.Errorf("%s had no armed watchdog when it was last seen", victim)
@@ -211,7 +207,7 @@ func (l line) name() string { return filepath.Base(l.agent) }
 
 // program returns an error if the agent is built in, and nil if it is an executable.
 func (l line) program() error {
-	if l.is(manual) || l.is(watchdog) {
+	if l.kind().BuiltIn() {
 		return errors.New("this built-in agent supports neither status nor unfencing")
 	}
 	return nil

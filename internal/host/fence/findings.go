@@ -194,10 +194,10 @@ func (r *report) method(n *conf.Node, m conf.FenceMethod) {
 	for i, d := range m.Devices {
 		l := lines[i]
 		switch {
-		case l.is(watchdog) && r.cfg.TwoNode:
-			add(conf.Error, l.device, "%s cannot work with two_node, because an isolated node keeps quorum and never resets itself", watchdog)
-		case l.is(watchdog) && len(lines) > 1:
-			add(conf.Warning, l.device, "%s must be the only device in its method, or the method fails", watchdog)
+		case l.kind() == conf.FenceWatchdog && r.cfg.TwoNode:
+			add(conf.Error, l.device, "%s cannot work with two_node, because an isolated node keeps quorum and never resets itself", l.name())
+		case l.kind() == conf.FenceWatchdog && len(lines) > 1:
+			add(conf.Warning, l.device, "%s must be the only device in its method, or the method fails", l.name())
 		}
 		own := line{attrs: (*Metadata)(nil).translate(d.Attrs), meta: l.meta}
 		if _, given := own.value("action"); given && own.action() != l.action() {

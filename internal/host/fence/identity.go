@@ -2,8 +2,10 @@ package fence
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -26,7 +28,8 @@ var ipmiAgents = []string{"ipmilan", "ipmilanplus", "idrac", "imm", "ilo3", "ilo
 
 // HostIdentity reads the identity of this host from its firmware, and in-band from its BMC.
 func (f *Fencer) HostIdentity(ctx context.Context) cluster.Identity {
-	id, _ := f.readIdentity(ctx, nil, "") // many hosts have no in-band interface
+	guid, _ := f.ipmitool(ctx, "", getGUID) // many hosts have no in-band interface
+	id := f.withLAN(ctx, guid, nil, "")
 	uuid, _ := wait.Call(ctx, func(context.Context) ([]byte, error) { return os.ReadFile("/sys/class/dmi/id/product_uuid") })
 	id.UUID = parseGUID(string(uuid))
 	return id
@@ -35,10 +38,23 @@ func (f *Fencer) HostIdentity(ctx context.Context) cluster.Identity {
 // BMCIdentity asks a BMC over the network for its identity. If the agent does not use plain IPMI, the identity is
 // only the configured address. The error says why the login has failed.
 func (f *Fencer) BMCIdentity(ctx context.Context, d conf.FenceDevice) (cluster.Identity, error) {
+	return f.askBMC(ctx, d, true)
+}
+
+// checkLogin returns an error if the BMC of a device rejects its password. The agent's output does not tell that.
+func (f *Fencer) checkLogin(ctx context.Context, d conf.FenceDevice) error {
+	if _, err := f.askBMC(ctx, d, false); errors.Is(err, ErrRejected) {
+		return err
+	}
+	return nil
+}
+
+// askBMC is BMCIdentity. Without `identify`, it only logs in.
+func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) (cluster.Identity, error) {
 	l := line{agent: d.Agent, attrs: d.Attrs}
 	get := func(names ...string) string { value, _ := l.value(names...); return value }
 	agent, address := slices.Index(ipmiAgents, strings.TrimPrefix(l.name(), "fence_")), get("ip", "ipaddr")
-	if sharedByBlades := get("target", "plug", "port") != ""; sharedByBlades || address == "" {
+	if sharedByBlades := get("target", "plug", "port") != ""; sharedByBlades && identify || address == "" {
 		return cluster.Identity{}, nil
 	}
 	if agent < 0 || get("hexadecimal_kg") != "" {
@@ -59,6 +75,9 @@ func (f *Fencer) BMCIdentity(ctx context.Context, d conf.FenceDevice) (cluster.I
 	ctx, cancel := context.WithTimeout(ctx, 2*ipmiTime)
 	defer cancel()
 	password := get("password", "passwd")
+	if len(password) > 1 && password[0] == '"' && strings.HasSuffix(password, `"`) { // the agent removes these quotes
+		password = password[1 : len(password)-1]
+	}
 	if script := get("password_script", "passwd_script"); script != "" {
 		out := proc.Head(4 << 10)
 		if f.execute(ctx, "/bin/sh", []string{"-c", script}, "", nil, out) != nil {
@@ -67,19 +86,27 @@ func (f *Fencer) BMCIdentity(ctx context.Context, d conf.FenceDevice) (cluster.I
 		password = strings.TrimSpace(out.Raw())
 	}
 	defer f.turn(ctx, d.Name)()
-	return f.readIdentity(ctx, args, password)
-}
-
-// readIdentity uses the raw form of Get System GUID, because the releases of ipmitool print a GUID differently.
-func (f *Fencer) readIdentity(ctx context.Context, args []string, password string) (cluster.Identity, error) {
-	guid, complaint := f.ipmitool(ctx, password, append(args, "raw", "0x06", "0x37"))
-	if err := loginFailure(complaint); err != nil {
+	guid, key := "", sha256.Sum256(fmt.Appendf(nil, "%q", []string{address, get("ipport"), get("username", "login"), password}))
+	err := f.Logins.attempt(ctx, hex.EncodeToString(key[:8]), func() error {
+		var complaint string
+		guid, complaint = f.ipmitool(ctx, password, slices.Concat(args, getGUID))
+		return loginFailure(complaint)
+	})
+	if err != nil || !identify {
 		return cluster.Identity{}, err
 	}
+	return f.withLAN(ctx, guid, args, password), nil
+}
+
+// getGUID is the raw form of Get System GUID, because the releases of ipmitool print a GUID differently.
+var getGUID = []string{"raw", "0x06", "0x37"}
+
+// withLAN returns the identity of the BMC that has given this answer to getGUID.
+func (f *Fencer) withLAN(ctx context.Context, guid string, args []string, password string) cluster.Identity {
 	lan, _ := f.ipmitool(ctx, password, append(args, "lan", "print")) // some BMCs fail after the lines that matter
 	id := parseLAN(lan)
 	id.GUID = parseGUID(guid)
-	return id, nil
+	return id
 }
 
 // ipmitool returns the program's output, and its standard error if it has failed. Both may contain secrets.
@@ -104,10 +131,10 @@ func loginFailure(complaint string) error {
 	switch {
 	case !has("unable to establish"):
 		return nil
-	case has("hmac is invalid"):
-		return errors.New("the BMC rejects the password")
+	case has("hmac is invalid"), has("activate session command failed"):
+		return rejection("the BMC rejects the password")
 	case has("unauthorized name"), has("invalid user name"):
-		return errors.New("the BMC does not know the user")
+		return rejection("the BMC does not know the user")
 	case has("algorithm"), has("no matching cipher"):
 		return ErrCipher
 	case has("privilege level"), has("unauthorized role"):

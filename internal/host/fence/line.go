@@ -235,3 +235,5 @@ func (l line) limit(agentTimeout time.Duration) time.Duration {
 	own := seconds("delay", 0) + seconds("timeout", 0) + (1+retries)*each
 	return agentTimeout + time.Duration(min(own, 30*24*3600))*time.Second
 }
+
+func (l line) kind() conf.FenceKind { return conf.AgentKind(l.agent) }

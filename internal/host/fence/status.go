@@ -20,10 +20,10 @@ func (f *Fencer) Status(ctx context.Context, cfg *conf.Config, node cluster.Node
 	}
 	var all []cluster.DeviceState
 	meta := f.metadata(ctx)
-	for _, d := range m.Devices {
+	for i, d := range m.Devices {
 		l, err := readLine(cfg, n.Name, d, meta)
 		s := cluster.DeviceState{Attempt: l.attempt(m.Name, nil), Exit: -1}
-		s.NoStatus = err == nil && l.is(watchdog)
+		s.NoStatus = err == nil && l.kind() == conf.FenceWatchdog
 		if err == nil && !s.NoStatus {
 			err = l.program()
 		}
@@ -32,7 +32,11 @@ func (f *Fencer) Status(ctx context.Context, cfg *conf.Config, node cluster.Node
 			s.NoStatus = m.lacksStatus()
 		}
 		if err == nil && !s.NoStatus {
-			s.On, s.Exit, err = f.power(ctx, l.asking("status"), cfg)
+			if err = f.checkLogin(ctx, cfg.Resolve(*m)[i]); err == nil {
+				s.On, s.Exit, err = f.power(ctx, l.asking("status"), cfg)
+			} else {
+				s.Exit = 1 // as the agent would report it
+			}
 		}
 		if err != nil {
 			s.Error = err.Error()

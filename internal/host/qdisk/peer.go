@@ -89,6 +89,16 @@ func (e *Election) logChange(old, b Block) {
 	}
 }
 
+// Pulse returns what a witness shows of the other node. A node that cannot read the witness sees no heartbeat.
+func (e *Election) Pulse(now time.Duration) cluster.Pulse {
+	others := e.others().IDs()
+	if !e.set.Witness || len(others) != 1 {
+		return cluster.Pulse{}
+	}
+	p := &e.peers[others[0]]
+	return cluster.Pulse{Boot: p.Incarnation, Beats: p.beats > 0 && p.silent <= e.silence() && !e.stalled(now)}
+}
+
 // where returns the configured nodes that match.
 func (e *Election) where(match func(*peer) bool) (s Set) {
 	for id := cluster.NodeID(1); e.nodes>>(id-1) != 0; id++ {

@@ -240,7 +240,7 @@ func (l *loop) handle(r request) {
 	l.election.PoweredOff(r.Off)
 	switch {
 	case !r.Sync || l.standsIn(): // while the node stands in for the disk, there is no stamp to read or write
-		r.reply <- reply{Status: l.status(), Ended: l.election.Ended(), Awaited: l.election.Awaited()}
+		r.reply <- reply{Status: l.status(), Ended: l.election.Ended(), Awaited: l.election.Awaited(), Pulse: l.election.Pulse(l.now())}
 	case l.hung():
 		r.reply <- reply{Error: l.ioProblem()}
 	default:

@@ -37,9 +37,10 @@ type reply struct {
 	Status cluster.QuorumDevice
 	cluster.EpochStamp
 	Error string
-	// Ended and Awaited are the results of the methods of qdisk.Election.
+	// Ended, Awaited and Pulse are the results of the methods of qdisk.Election.
 	Ended   qdisk.Set         `json:",omitempty"`
 	Awaited qdisk.SilentClaim `json:",omitzero"`
+	Pulse   cluster.Pulse     `json:",omitzero"`
 }
 
 // listen creates the socket, accessible only to root. The caller must hold the daemon's lock.

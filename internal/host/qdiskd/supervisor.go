@@ -180,7 +180,7 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 func (s *Supervisor) Epoch(ctx context.Context) (cluster.EpochStamp, error) {
 	a, err := s.ask(ctx, true)
 	if err == nil && !a.Status.Voting {
-		return cluster.EpochStamp{}, errors.New(a.Status.Problem)
+		return a.EpochStamp, fmt.Errorf("%w: %s", cluster.ErrNoVote, a.Status.Problem)
 	}
 	return a.EpochStamp, err
 }

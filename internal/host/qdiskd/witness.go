@@ -32,6 +32,19 @@ func (s *Supervisor) AwaitEnded(ctx context.Context, node cluster.NodeID) error 
 	}
 }
 
+// Pulse returns what the witness shows of the other node. Without a witness or an answer, it shows nothing. It
+// pauses while that node writes, so that the caller can ask again at once.
+func (s *Supervisor) Pulse(ctx context.Context) cluster.Pulse {
+	if q := s.disk(); q == nil || !q.Witness {
+		return cluster.Pulse{}
+	}
+	a, _ := s.ask(ctx, false)
+	if a.Pulse.Beats {
+		_ = wait.Sleep(ctx, endedPoll)
+	}
+	return a.Pulse
+}
+
 // checkPower ends the wait for a silent claim if that node is off. It returns at once.
 func (s *Supervisor) checkPower(claim qdisk.SilentClaim) {
 	if claim.Node == 0 || !s.checkingPower.CompareAndSwap(false, true) {

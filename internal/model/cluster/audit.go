@@ -2,7 +2,7 @@ package cluster
 
 import "maps"
 
-// Audit is what one node has found out about the fence devices and its migration paths. No decision depends on it.
+// Audit is what one node has found out about the fence devices and its migration paths.
 type Audit struct {
 	Host Identity `json:",omitzero"` // as the node reads it in-band
 	// BMCs holds what the BMCs of the next member report over the network, and Tests the real tests that this node

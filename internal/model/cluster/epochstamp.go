@@ -1,5 +1,7 @@
 package cluster
 
+import "errors"
+
 // EpochStamp is the record on the quorum disk from which a node learns whether its durable state, such as
 // cluster.conf, is current. It counts in epochs: each new quorum gets a higher epoch number (package epoch).
 type EpochStamp struct {
@@ -26,3 +28,6 @@ func (s EpochStamp) Needed() uint64 {
 func (s EpochStamp) Merge(other EpochStamp) EpochStamp {
 	return EpochStamp{max(s.Epoch, other.Epoch), max(s.Needed(), other.Needed()), max(s.Serial, other.Serial)}
 }
+
+// ErrNoVote means that a node has read the stamp, but does not cast the vote of the quorum disk.
+var ErrNoVote = errors.New("the quorum disk does not vote for this node")

@@ -1,7 +1,6 @@
 package conf
 
 import (
-	"path"
 	"slices"
 	"time"
 
@@ -44,7 +43,7 @@ func (d *Document) Advice() Faults {
 	}
 	manual := map[string]bool{}
 	for _, fd := range c.FenceDevices {
-		manual[fd.Name] = path.Base(fd.Agent) == "fence_manual"
+		manual[fd.Name] = AgentKind(fd.Agent) == FenceManual
 	}
 	elements := byName(nodes)
 	for _, n := range c.Nodes {

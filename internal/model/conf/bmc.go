@@ -28,9 +28,7 @@ func (c *Config) Resolve(m FenceMethod) (all []FenceDevice) {
 
 // ReliesOnWatchdog reports whether fence_watchdog could fence a node that has a watchdog device.
 func (c *Config) ReliesOnWatchdog(n Node) bool {
-	return len(c.Nodes) > 1 && !c.TwoNode && slices.ContainsFunc(n.Fence, func(m FenceMethod) bool {
-		return slices.ContainsFunc(c.Resolve(m), func(d FenceDevice) bool { return path.Base(d.Agent) == "fence_watchdog" })
-	})
+	return len(c.Nodes) > 1 && !c.TwoNode && slices.ContainsFunc(n.Fence, func(m FenceMethod) bool { return c.KindOf(m) == FenceWatchdog })
 }
 
 // UsesBMC reports whether a fence method depends on the node's BMC.

@@ -1,7 +1,6 @@
 package conf
 
 import (
-	"path"
 	"slices"
 	"time"
 
@@ -26,7 +25,7 @@ func (c *Config) ChosenWinner() cluster.NodeID {
 // fence_kdump is skipped, because it fails for a node that is running.
 func (c *Config) FenceDelay(n Node) (delay time.Duration) {
 	isKdump := func(d Device) bool {
-		return slices.ContainsFunc(c.FenceDevices, func(fd FenceDevice) bool { return fd.Name == d.Name && path.Base(fd.Agent) == "fence_kdump" })
+		return slices.ContainsFunc(c.FenceDevices, func(fd FenceDevice) bool { return fd.Name == d.Name && AgentKind(fd.Agent) == FenceKdump })
 	}
 	i := slices.IndexFunc(n.Fence, func(m FenceMethod) bool { return !slices.ContainsFunc(m.Devices, isKdump) })
 	if i < 0 {

@@ -2,7 +2,6 @@ package conf
 
 import (
 	"cmp"
-	"path"
 	"slices"
 	"strconv"
 	"time"
@@ -243,7 +242,7 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 // fence_scsi, fence_mpath or any <unfence> section, because a fenced node could unfence itself.
 func (c *Config) fencingDecidesSplit() bool {
 	needsQuorum := func(d FenceDevice) bool {
-		return slices.Contains([]string{"fence_watchdog", "fence_scsi", "fence_mpath"}, path.Base(d.Agent))
+		return AgentKind(d.Agent) == FenceWatchdog || UsesReservations(d.Agent)
 	}
 	return !slices.ContainsFunc(c.FenceDevices, needsQuorum) && !slices.ContainsFunc(c.Nodes, func(n Node) bool { return len(n.Unfence) > 0 })
 }

@@ -40,17 +40,26 @@ func (r Results) agentFailure(c *conf.Config, n conf.Node, m Method) string {
 	return ""
 }
 
+// Miswired returns why a method is known not to end its node, or "". Its success would then be false, and it may
+// switch another machine off.
+func (r Results) Miswired(c *conf.Config, n conf.Node, m Method) string {
+	if o := r.Ownership(c, n, m); o.Foreign && m.BMC != nil {
+		return fmt.Sprintf("fence device %s of %s %s", m.BMC.Name, n.Name, o.Problem())
+	}
+	if test := r.latestTest(c, m.Wiring); test.Problem != "" {
+		return fmt.Sprintf("fence method %s of %s has failed its real test: %s", m.Name, n.Name, test.Problem)
+	}
+	return ""
+}
+
 // Judge reports whether a method is proven to switch its node, or else why it is known not to.
 func (r Results) Judge(c *conf.Config, n conf.Node, m Method) (proven bool, defect string) {
-	test := r.latestTest(c, m.Wiring)
-	switch o := r.Ownership(c, n, m); {
-	case o.Foreign && m.BMC != nil:
-		return false, fmt.Sprintf("fence device %s of %s %s", m.BMC.Name, n.Name, o.Problem())
-	case test.Problem != "":
-		return false, fmt.Sprintf("fence method %s of %s has failed its real test: %s", m.Name, n.Name, test.Problem)
+	switch defect = r.Miswired(c, n, m); {
+	case defect != "":
+		return false, defect
 	case m.onlyQueries():
 		return false, fmt.Sprintf("fence device %s of %s cannot switch the power with its privlvl; use operator or administrator", m.BMC.Name, n.Name)
-	case o.Proven || test.At != 0:
+	case r.Ownership(c, n, m).Proven || r.latestTest(c, m.Wiring).At != 0:
 		return true, ""
 	}
 	if other := sharedWith(c, n, m); other != "" {

@@ -132,7 +132,7 @@ func (h *host) Epoch(context.Context) (cluster.EpochStamp, error) {
 	switch {
 	case h.s.set.hasWitness():
 		if stamp, err = h.syncWitness(cluster.EpochStamp{}); err == nil && !h.castsVote() {
-			err = errNoVote
+			return stamp, cluster.ErrNoVote
 		}
 	case d.mode == "lost":
 		err = errDeviceLost

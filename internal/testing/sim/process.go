@@ -324,7 +324,7 @@ func (p *process) end(err error) {
 		p.endForRestart()
 		return
 	}
-	h.keptGuard = p.core.NeedsWatchdog() && len(h.Runs) > 0
+	h.keptGuard = !p.core.MayDisarm() && len(h.Runs) > 0
 	if s.planned.promised && errors.Is(err, local.ErrLeft) {
 		p.leaveSlowly()
 		return

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -235,8 +234,6 @@ func (s *Sim) witnessVotes(r *ring) bool {
 	}
 	return false
 }
-
-var errNoVote = errors.New("this node does not cast the witness's vote")
 
 // syncWitness is a request to qdiskd that waits for a heartbeat.
 func (h *host) syncWitness(stamp cluster.EpochStamp) (cluster.EpochStamp, error) {

@@ -1,0 +1,57 @@
+package local
+
+import (
+	"slices"
+
+	"fangnetz/internal/core/rgmanager"
+)
+
+// A node disarms its watchdog only if it runs nothing, or after a quorum has stored that it has none (I26). A node
+// that leaves without that permission shuts down what it still runs, because the watchdog would kill it.
+
+// disarming is the part of a departure that concerns the watchdog.
+type disarming struct {
+	permitted bool
+	swept     bool  // the search for running services has begun
+	sweep     *Task // that search, until it ends
+}
+
+// MayDisarm reports whether the node may disarm its watchdog although services run on it.
+func (c *Core) MayDisarm() bool { return c.disarming.permitted || c.Disarmed() }
+
+// permitDisarming also keeps this cmand from announcing its watchdog again, should it rejoin before it exits.
+func (c *Core) permitDisarming() {
+	c.disarming.permitted = true
+	c.replica.WithdrawWatchdog()
+}
+
+// awaitSweep reports whether a departure waits for a search for services that the watchdog would kill. A node that
+// does not feed its watchdog has no time for a shutdown.
+func (c *Core) awaitSweep() bool {
+	m, d := c.replica.Manager(), &c.disarming
+	mayLeaveServices := m != nil && len(c.Conf().Nodes) > 1 && (!m.Quorate || m.LeavesBehind(c.local))
+	if mayLeaveServices && !d.swept && !c.MayDisarm() && c.Feeds(c.now) {
+		d.swept, d.sweep = true, c.task(Poll{On: c.local}, "")
+		c.start(d.sweep)
+	}
+	return d.sweep != nil
+}
+
+// swept stops the services that the search has found, and continues the departure.
+func (c *Core) swept(seen Polled) {
+	c.disarming.sweep = nil
+	if m := c.replica.Manager(); m != nil && m.Quorate && !m.Released(c.local) && !c.overdue {
+		c.disarming.swept = false // a quorum has formed, and empties this node
+		return
+	}
+	for _, svc := range c.Conf().Services {
+		name := svc.FullName()
+		if svc.VM != nil && seen.VMs[svc.Name].Running || slices.Contains(seen.Services, name) {
+			c.log(LevelWarn, "stopping the service, because no quorum has stored that this node disarms its watchdog", "service", name)
+			c.execute(rgmanager.Stop{On: c.local, Service: name})
+		}
+	}
+	c.depart()
+	c.left = -1 // the stops get their whole timeout
+	c.setLeaveDeadline()
+}
