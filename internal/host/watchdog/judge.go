@@ -111,3 +111,42 @@ func (j *judge) decideLeases(now, end, deviceTimeout time.Duration, seen scanRes
 	}
 	return leaseVerdict{lapsed: true, reboot: now-j.unleased >= deviceTimeout*2/3}
 }
+
+// Orders combines the verdicts on the keepalives and on the leases.
+type Orders struct {
+	PetUntil     time.Duration // the watchdog device gets no keepalive after this time
+	Kill, Reboot bool
+}
+
+// combine returns the orders. A reboot cannot be canceled, so `rebooting` is the previous Orders.Reboot.
+func combine(v verdict, l leaseVerdict, rebooting bool) Orders {
+	if v.reboot || l.reboot || rebooting {
+		return Orders{Kill: true, Reboot: true}
+	}
+	if !v.pet {
+		l.petUntil = 0
+	}
+	return Orders{PetUntil: l.petUntil, Kill: v.kill || l.lapsed}
+}
+
+// Judge lets a simulation make the decisions of the watchdog process.
+type Judge struct {
+	judge  judge
+	orders Orders
+}
+
+// Facts are the inputs of a Judge. The scan that finds Runs takes no time.
+type Facts struct {
+	Now, Fed, LeaseEnd     time.Duration
+	Timeout, DeviceTimeout time.Duration
+	Runs                   bool
+}
+
+// Decide must be called at least once a second.
+func (j *Judge) Decide(f Facts) Orders {
+	j.judge.timeout = f.Timeout
+	j.judge.feed(f.Fed)
+	seen := scanResult{at: f.Now, runs: f.Runs}
+	j.orders = combine(j.judge.decide(f.Now, seen), j.judge.decideLeases(f.Now, f.LeaseEnd, f.DeviceTimeout, seen), j.orders.Reboot)
+	return j.orders
+}

@@ -159,12 +159,10 @@ func (p *process) tick() time.Duration {
 // act feeds the watchdog device or stops feeding it, has the VMs killed, and reboots, as the verdicts demand. It also
 // requests a scan for running VMs and services when one is due.
 func (p *process) act(v verdict, l leaseVerdict) {
-	v.reboot = v.reboot || l.reboot || p.rebooting // a reboot cannot be canceled
-	if !v.pet || v.reboot {
-		l.petUntil = 0
-	}
+	orders := combine(v, l, p.rebooting)
+	v.reboot = orders.Reboot
 	if d := p.device.Load(); d != nil {
-		d.allow(l.petUntil)
+		d.allow(orders.PetUntil)
 	}
 	if v.reboot && !p.rebooting {
 		p.rebooting = true

@@ -185,6 +185,7 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 // quorumFormed carries the acknowledged disables and freezes into a new quorum (I11).
 func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
 	s.formedAt = s.now
+	s.checkWitnessed(m, v)
 	if c := m.Conf(); c.TwoNode && !c.WaitsIfStale() {
 		s.disturb(twoNodeQuorum)
 	}
@@ -230,6 +231,7 @@ func (s *Sim) checkSettingsKept(svc *cluster.Service) {
 
 // checkPeriodically looks now and then at what no event shows.
 func (s *Sim) checkPeriodically() {
+	s.checkPromise()
 	s.alarmed()
 	s.hidden()
 	s.outlived()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -41,17 +42,17 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "undetectable-lie", from: []check{i1Start},
-		reason: "A fence device reported success for an unreachable node that kept running. No cluster can detect that.",
+		reason: "A fence device reported success for an unreachable node that kept running, and no witness showed its heartbeats.",
 		ends:   "when that node loses power; a service that ran twice counts as tampered",
 		applies: func(_ *Sim, c subject) bool {
-			return c.other.lied != nil && c.other.apart || c.host.lied != nil && c.host.apart
+			return c.other.undetectablyAlive() || c.host.undetectablyAlive()
 		},
 		then: func(s *Sim, c subject) {
 			s.trace(c.other.ID, "runs %s for a second time: nothing could show the lie", vmOf(c.service))
 			s.doubledByLie(c.service)
 		},
 	}, {
-		name: "manual-start", from: []check{i1Start, i3StopBegun, i13Start, ruleCause},
+		name: "manual-start", from: []check{i1Start, i3StopBegun, i13Start, i26Armed, ruleCause},
 		reason:  "An administrator started this copy with virsh, which the cluster cannot prevent.",
 		ends:    "when that copy ends",
 		applies: func(_ *Sim, c subject) bool { return c.run.Manual },
@@ -133,7 +134,7 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "left-in-order", from: []check{i3Killed},
-		reason:  "A node that leaves a quorum in order keeps its frozen and unmanaged guests, and stops its watchdog process.",
+		reason:  "A node that leaves a quorum in order keeps its frozen and unmanaged guests, and stops its watchdog process. I26 checks that nobody relies on it.",
 		ends:    "when its cmand starts again",
 		applies: func(_ *Sim, c subject) bool { return c.host.unguarded() },
 	}, {
@@ -187,6 +188,13 @@ var exemptions = []exemption{
 		reason:  "So many nodes are gone for good that some node's cluster.conf can have no quorum.",
 		ends:    atRunEnd,
 		applies: func(s *Sim, _ subject) bool { return s.lostForGood() },
+	}, {
+		name: "survivor-awaits-state", from: []check{i10Member},
+		reason: "The last node of a pair has missed a change, or has never met its peer on this witness. It waits for an administrator.",
+		ends:   atRunEnd,
+		applies: func(s *Sim, _ subject) bool {
+			return s.set.hasWitness() && s.anyGone() && !s.witnessAccepts(s.listed()[0])
+		},
 	}, {
 		name: "overruled-node-list", from: []check{i10Member},
 		reason:  "After a wipe or a forced quorum, a newer cluster.conf with other nodes can keep a node out.",
@@ -405,6 +413,14 @@ var exemptions = []exemption{
 			return untraceable && !s.quorumHasAcknowledged(c.host, c.service)
 		},
 	}, {
+		name: "stamp-not-read", from: []check{i13Witnessed},
+		reason: "The witness did not answer or was replaced by a copy, a member has release 0.6, or cman_tool expected has ended the wait.",
+		ends:   onlyOnce,
+		applies: func(s *Sim, c subject) bool {
+			unread := func(h *host) bool { return s.recent(h.witness.stalledUntil) || h.witness.copied }
+			return slices.ContainsFunc(s.hosts, unread) || c.manager.Protocol() == 13 || s.disturbed(forcedQuorum, "")
+		},
+	}, {
 		name: "restored-majority", from: []check{i13Start},
 		reason: "A restored node completes a majority of nodes that lack the record. No quorum disk or roster shows that.",
 		ends:   "when a node with that record joins, or the next record is acknowledged",
@@ -423,6 +439,16 @@ var exemptions = []exemption{
 		reason:  "A restored backup overwrote the last record that named a moved disk.",
 		ends:    "at the guest's next write",
 		applies: func(s *Sim, c subject) bool { return s.recordedWrites()[c.service] < c.write },
+	},
+
+	// I20: needless power-offs.
+	{
+		name: "exit-after-failed-write", from: []check{i20Exit},
+		reason: "A cmand that cannot store its epoch or cluster.conf destroys its guests and exits. This is a fault of the product.",
+		ends:   "when the system disk works",
+		applies: func(_ *Sim, c subject) bool {
+			return c.host.How("epoch", "") != simhost.Works || c.host.How("store", "") != simhost.Works
+		},
 	},
 
 	// I16 to I18, and drains.

@@ -272,7 +272,7 @@ func (s *Sim) mayFailPermanently(h *host) bool {
 		}
 	}
 	switched := len(s.set.fencing) == 0 || slices.Contains(s.set.fencing, "power")
-	return switched && (has >= max(all, s.set.expected)/2+1 || s.set.twoNode) && !slices.ContainsFunc(s.hosts, func(o *host) bool { return o.gone })
+	return switched && (has >= max(all, s.set.expected)/2+1 || s.set.twoNode || s.set.hasWitness()) && !slices.ContainsFunc(s.hosts, func(o *host) bool { return o.gone })
 }
 
 func (s *Sim) named(word string) *host {
@@ -333,6 +333,9 @@ func (s *Sim) update(at *host, services []string, nodes []*host) {
 		}
 	}
 	text := next.text()
+	if next.file != "" {
+		text = next.editedFile()
+	}
 	s.ask(at, &request{verb: "update"}, func(id string) rgmanager.Event {
 		return rgmanager.Proposed{ID: id, From: at.ID, At: s.time().UnixMilli(), By: "root", Text: text}
 	})

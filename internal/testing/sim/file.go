@@ -36,7 +36,7 @@ func Parse(text string) (*Schedule, error) {
 	if p.Seed, err = strconv.ParseUint(strings.TrimPrefix(first, "seed "), 10, 64); err != nil {
 		return nil, fmt.Errorf("line %q: expected `seed` and a number", first)
 	}
-	if p.settings, err = readSettings(config); err != nil {
+	if p.settings, err = givenSettings(config); err != nil {
 		return nil, err
 	}
 	for line := range strings.Lines(body) {

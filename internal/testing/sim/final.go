@@ -13,6 +13,9 @@ import (
 // final looks whether a cluster without faults is whole again: I4, I5, I8, I9
 // and I10.
 func (s *Sim) final(quietSince int64) {
+	if s.awaitsLostState() {
+		return
+	}
 	hash, ring, listed := "", cluster.RingID{}, s.listed()
 	for _, h := range s.hosts {
 		if slices.Contains(listed, h) {

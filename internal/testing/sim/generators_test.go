@@ -9,16 +9,23 @@ import (
 type scheduleGenerator struct {
 	name     string // of the subtest of TestSchedules
 	schedule func(seed uint64) *Schedule
-	share    uint64 // percentage of -seeds and of -limit
+	share    uint64 // its part, out of allShares, of -seeds and of -limit
 
 	// reaches are situations that the generator exists for. Each must match a trace line of some
 	// schedule in a run of regular length.
 	reaches []*regexp.Regexp
 }
 
+const allShares = 200
+
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
+	{name: "defaults", schedule: NewDefaults, share: 100, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`disarms its watchdog, and runs \[vm`),
+		regexp.MustCompile(`still writes to the witness`),
+		regexp.MustCompile(`shows changes that no member has`),
+	}},
 	{name: "random", schedule: New, share: 7},
 	{name: "guests", schedule: NewGuests, share: 5, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`it no longer delays`),
@@ -62,7 +69,9 @@ var generators = []scheduleGenerator{
 }
 
 // portion returns the generator's share of total, rounded up so that every generator runs.
-func (g scheduleGenerator) portion(total uint64) uint64 { return (total*g.share + 99) / 100 }
+func (g scheduleGenerator) portion(total uint64) uint64 {
+	return (total*g.share + allShares - 1) / allShares
+}
 
 func TestGeneratorTable(t *testing.T) {
 	names, total := map[string]bool{}, uint64(0)
@@ -73,7 +82,7 @@ func TestGeneratorTable(t *testing.T) {
 		names[g.name] = true
 		total += g.share
 	}
-	if total != 100 {
-		t.Errorf("the shares add up to %d; want 100", total)
+	if total != allShares || generators[0].share < allShares/2 {
+		t.Errorf("the shares add up to %d; want %d, and half of them for the defaults", total, allShares)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
 	epochs "fangnetz/internal/core/epoch"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/vmrecord"
 )
 
@@ -174,4 +175,31 @@ func NewHistory(seed uint64) *Schedule {
 		then(10_000, 20_000, "enable", vm, "on", pick(r, node, other), "at", node)
 	}
 	return p
+}
+
+// awaitsLostState reports whether the members wait for an administrator, because the stamp is ahead of them all. That
+// is the right end of a run in which a system disk was replaced.
+func (s *Sim) awaitsLostState() bool {
+	waits := func(h *host) bool {
+		return h.proc != nil && h.proc.core.Manager() != nil && h.proc.core.Manager().Stale.ByStamp == epochs.Wait
+	}
+	return slices.ContainsFunc(s.hosts, waits) && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.diskReplaced })
+}
+
+// checkWitnessed is I13 without the exemptions for restored and wiped disks. It applies to a pair that forms a quorum:
+// some member must have each record that has left a trace on the witness.
+func (s *Sim) checkWitnessed(m *rgmanager.Manager, v rgmanager.View) {
+	for _, name := range sorted(s.witnessed) {
+		has := func(member rgmanager.Member) bool {
+			h := s.host(member.Node)
+			return max(h.storedTPM(name), h.TPM[name]) >= s.witnessed[name]
+		}
+		if m.Conf().Service(name) == nil || slices.ContainsFunc(v.Members, has) {
+			continue
+		}
+		if s.violated(i13Witnessed, subject{manager: m}, true) {
+			s.fail("I13", "a quorum forms without state %d of %s, although the witness has recorded it", s.witnessed[name], name)
+		}
+		delete(s.witnessed, name)
+	}
 }

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,7 +49,6 @@ type host struct {
 	registered bool     // with its storage
 	disarmed   bool     // by maintenance mode, since its boot
 	switchedAt int64    // when disarmed last changed
-	keptGuard  bool     // the latest cmand that ended has left the watchdog process running
 	unfenced   bool     // since its boot, as it remembers
 	deceived   bool     // an agent said so, and it is not
 	cut        bool     // from its storage: what runs here cannot write
@@ -60,14 +58,15 @@ type host struct {
 	lied       *host // an agent run there said that this host is cut off, and it is not; since its boot
 	liedAt     int64 // when
 	apart      bool  // and it has been out of that one's ring since
+	lieHidden  bool  // and a witness has not shown its heartbeats all the time since
 	dog        bool  // has a watchdog
 	hung       bool  // without that device: the process that would end its machines hangs
-	fed        int64 // when its watchdog was fed
 	stuckUntil int64 // its machines cannot be killed
 	aloneSince int64 // without a quorum of its corosync's
 	hangs      int64 // until then its corosync and its cmand get no processor
 
-	witness witnessUser
+	witness  witnessUser
+	watchdog *watchdogProcess // nil if none runs
 
 	absence
 	patching
@@ -85,11 +84,10 @@ type disk struct {
 // boot switches a host on.
 func (h *host) boot() {
 	if !h.powered && !h.gone {
-		h.powered, h.fed, h.aloneSince = true, h.s.now, h.s.now
+		h.powered, h.aloneSince = true, h.s.now
 		h.Boots++
 		h.s.trace(h.ID, "boots")
 		h.spawn()
-		h.guard(h.Boots)
 	}
 }
 
@@ -97,46 +95,7 @@ func (h *host) boot() {
 func (h *host) hasLeft() bool { return h.proc == nil && h.disk.record.Clean }
 
 // unguarded reports whether the host's cmand has stopped the watchdog process when it left.
-func (h *host) unguarded() bool { return h.hasLeft() && !h.keptGuard }
-
-// guard is the watchdog of a host: what runs on it is killed when that is not
-// fed for half the time that cluster.conf gives, and the host is reset when it
-// runs on all the same.
-func (h *host) guard(boot int) {
-	s := h.s
-	if !h.powered || h.Boots != boot || len(s.hosts) == 1 {
-		return
-	}
-	late := int64(0)
-	if h.hung { // cmand does its work, 5 s later, where it can
-		late = 5000
-		if h.proc == nil || h.proc.stalledUntil > s.now-late {
-			late = s.now
-		}
-	}
-	if p := h.proc; h.disarmed || h.unguarded() || p != nil && p.stalledUntil <= s.now && p.core.Feeds(s.time()) || h.standInFeeds() {
-		h.fed = s.now
-	}
-	limit := s.settings(h.disk.conf).conf.InquorateTimeout.Milliseconds()
-	switch {
-	case len(h.Runs) == 0 || s.now-h.fed < limit/2+late:
-	case h.stuckUntil <= s.now && slices.ContainsFunc(h.Names(), isVM):
-		for _, name := range h.Names() {
-			if isVM(name) { // a service cannot be killed
-				s.trace(h.ID, "kills %s: the watchdog is not fed", vmOf(name))
-				s.checkDestroyed(h, name, "the watchdog is not fed")
-				s.checkHarm(h, name, "its watchdog is not fed")
-				h.vanish(name, "crashed")
-			}
-		}
-	case s.now-h.fed >= limit && !h.hung:
-		s.trace(h.ID, "resets itself: the watchdog is not fed")
-		h.off()
-		s.after(between(h.rng, 5000, 40000), h.boot)
-		return
-	}
-	s.after(1000, func() { h.guard(boot) })
-}
+func (h *host) unguarded() bool { return h.hasLeft() && h.watchdog == nil }
 
 func isVM(service string) bool { return strings.HasPrefix(service, "vm:") }
 
@@ -163,7 +122,7 @@ func (h *host) off() {
 		h.s.noteRunEnded(location{name, h.ID})
 	}
 	h.powered, h.shutdown, h.stuckUntil, h.hangs = false, false, 0, 0
-	h.disarmed, h.keptGuard = false, false
+	h.disarmed, h.watchdog, h.witness.leases = false, nil, leases{boot: h.Boots}
 	h.registered, h.unfenced, h.deceived, h.cut, h.cutBy, h.lied, h.apart = false, false, false, false, nil, nil, false
 	h.PowerOff()
 	h.toolUser = toolUser{}

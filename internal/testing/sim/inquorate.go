@@ -22,7 +22,7 @@ func (s *Sim) alone(h *host) {
 		return
 	}
 	for _, name := range h.Names() {
-		if m := h.Runs[name]; s.now-m.Since > bound {
+		if m := h.Runs[name]; s.now-m.Since > bound && c.Service(name) != nil {
 			s.fail("I3", "machine %s runs on node %d, which has been without a quorate ring for %d s", name, h.ID, (s.now-h.aloneSince)/1000)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
 )
 
 // ring is one membership of the simulated corosync. What is sent in it is
@@ -59,7 +60,7 @@ func (s *Sim) topology() {
 	}
 	if stale && !s.reform {
 		s.reform = true
-		s.after(max(between(s.rng, 100, 2500), s.openUntil-s.now), func() {
+		s.after(max(s.formingTime(), s.openUntil-s.now), func() {
 			s.reform = false
 			if s.openUntil > s.now { // meanwhile, again
 				s.topology()
@@ -68,6 +69,21 @@ func (s *Sim) topology() {
 			s.form()
 		})
 	}
+}
+
+// formingTime returns how long the next ring takes to form, in milliseconds. corosync notices a silent node only
+// after the token and the consensus timeouts.
+func (s *Sim) formingTime() int64 {
+	const quickest, usual = 100, 2500
+	c := s.conf()
+	timeouts := (c.Totem.Token + timing.Derive(c.Timing()).Consensus).Milliseconds()
+	silent := func(h *host) bool {
+		return h.ring != nil && slices.ContainsFunc(h.ring.hosts, func(o *host) bool { return !h.reaches(o) && !o.hasLeft() })
+	}
+	if timeouts > usual && slices.ContainsFunc(s.hosts, silent) {
+		return timeouts + between(s.rng, 0, quickest)
+	}
+	return between(s.rng, quickest, usual)
 }
 
 // deafen has all rings try to form in vain until then, as when one host hears

@@ -85,6 +85,7 @@ func (s *Sim) checkDestroyed(h *host, service, how string) {
 	if !s.hasFault(h) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
 	}
+	s.checkHarm(h, service, how)
 }
 
 // checkStopOrder fails if a leaving node stops a service before what needs it there.
@@ -109,6 +110,7 @@ func (p *process) leaveSlowly() {
 	h, boot := p.h, p.h.Boots
 	h.disk.record.Clean = true
 	p.die(cluster.LeftCleanly)
+	h.releaseWatchdog(p.core.MayDisarm())
 	h.s.after(between(h.rng, 0, pick[int64](h.rng, 50, 4000)), func() {
 		switch {
 		case h.proc != nil || h.Boots != boot:

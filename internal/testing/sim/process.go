@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
 	"fangnetz/internal/model/vmrecord"
 )
 
@@ -78,7 +79,7 @@ func (h *host) spawn() {
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
 	self.Disarmed, self.Holds, self.DiskMoves = h.disarmed, h.holds, h.DiskMoves()
 	if h.dog {
-		self.Watchdog = time.Second
+		self.Watchdog = timing.DeviceTimeout
 	}
 	p.openRecords(&self)
 	p.core = local.NewCore(self, h.disk.conf, s.codec, s.time())
@@ -88,6 +89,7 @@ func (h *host) spawn() {
 		h.refuse("it is not a node of its cluster.conf")
 		return
 	}
+	h.armWatchdog(p.core.Conf())
 	p.arm()
 	p.monitor()
 	if !h.corosync {
@@ -285,6 +287,7 @@ func (p *process) carryOut(effects []local.Effect) {
 			s.replied(p, e)
 		case local.ConfigActivated:
 			s.configured(p, e.Conf)
+			h.armWatchdog(e.Conf)
 			text := p.core.Text()
 			s.after(between(h.rng, 0, pick[int64](h.rng, 50, 50, 50, 5000)), func() {
 				if h.proc == p {
@@ -324,7 +327,6 @@ func (p *process) end(err error) {
 		p.endForRestart()
 		return
 	}
-	h.keptGuard = !p.core.MayDisarm() && len(h.Runs) > 0
 	if s.planned.promised && errors.Is(err, local.ErrLeft) {
 		p.leaveSlowly()
 		return
@@ -345,7 +347,7 @@ func (p *process) end(err error) {
 		}
 		for i := range p.core.Conf().Services {
 			if !p.core.Disarmed() {
-				h.Stop(p.core.Conf().Services[i].FullName())
+				p.destroyAtExit(p.core.Conf().Services[i].FullName(), err)
 			}
 		}
 		if _, apart := errors.AsType[*replica.ReleaseError](err); !apart { // else systemd does not try again
@@ -353,7 +355,20 @@ func (p *process) end(err error) {
 		}
 	}
 	p.die(cluster.LeftCleanly)
+	h.releaseWatchdog(left && p.core.MayDisarm())
 	h.leaveRing()
+}
+
+// destroyAtExit is the hard stop by a cmand that cannot continue. It needs a libvirtd that answers.
+func (p *process) destroyAtExit(name string, cause error) {
+	h, s := p.h, p.h.s
+	if h.Runs[name] == nil || h.Muted() && isVM(name) {
+		return
+	}
+	if !s.exempt(i20Exit, subject{host: h}) {
+		s.checkDestroyed(h, name, "cmand ends: "+cause.Error())
+	}
+	h.Stop(name)
 }
 
 // die takes p out of the world.

@@ -189,3 +189,13 @@ func (s *Sim) rememberSetting(acknowledged map[string]mark, p *process, w *reque
 		acknowledged[w.service] = mark{p.core.Applied()}
 	}
 }
+
+// awaitsReply reports whether a client of this cmand still waits.
+func (p *process) awaitsReply() bool {
+	for _, w := range p.asked {
+		if !w.answered && !w.withdrawn {
+			return true
+		}
+	}
+	return false
+}

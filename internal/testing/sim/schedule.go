@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -44,23 +43,23 @@ func New(seed uint64) *Schedule {
 	}
 	g := generator{r, p.settings, pick(r, p.settings.nodes...)}
 	for range 1 + r.IntN(14) {
-		for _, line := range late(g.next(), at) {
-			delay, text, _ := strings.Cut(line, " ")
-			d, _ := strconv.ParseInt(delay, 10, 64)
-			c, err := scenario.Parse(text)
-			if err != nil {
-				panic(err) // a bug of the generator
-			}
-			p.Commands = append(p.Commands, Command{d, c})
-		}
+		p.addLines(late(g.next(), at))
 		if r.IntN(3) == 0 {
 			at += between(r, 0, 200)
 		} else {
 			at += between(r, 200, 12_000)
 		}
 	}
-	slices.SortStableFunc(p.Commands, func(a, b Command) int { return int(a.At - b.At) })
 	return p
+}
+
+// addLines adds commands that each begin with their time.
+func (p *Schedule) addLines(lines []string) {
+	for _, line := range lines {
+		word, text, _ := strings.Cut(line, " ")
+		at, _ := strconv.ParseInt(word, 10, 64)
+		p.add(at, text)
+	}
 }
 
 // generator makes up what happens next.

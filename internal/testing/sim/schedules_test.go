@@ -18,7 +18,7 @@ import (
 )
 
 // few is the number of schedules in a regular run.
-const few = 900
+const few = 1400
 
 var (
 	seeds = flag.Uint64("seeds", few, "number of schedules, divided among the generators by their shares")
@@ -117,7 +117,7 @@ func (c *campaign) simulate(t *testing.T, g scheduleGenerator) {
 	if c.failed >= *stop {
 		t.Skipf("stopped after %d failures", c.failed)
 	}
-	begin, budget := time.Now(), *limit/100*time.Duration(g.share)
+	begin, budget := time.Now(), *limit/allShares*time.Duration(g.share)
 	doneBefore, failedBefore := c.done, c.failed
 	unreached := &situations{patterns: slices.Clone(g.reaches)}
 	eachSeed(*from, g.portion(shortened(*seeds)), func(seed uint64) bool {

@@ -29,6 +29,7 @@ type settings struct {
 	domains  []string // <failoverdomain>
 	limits   string   // attributes of <rm>
 
+	file string       // the text that was given; empty if the fields above produce it
 	conf *conf.Config // the same, as read; nil: it was not
 }
 
@@ -127,6 +128,9 @@ func (set settings) votes(id cluster.NodeID) int {
 
 // text is cluster.conf.
 func (set settings) text() string {
+	if set.file != "" {
+		return set.file
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, `<cluster name="sim" config_version="%d">`+"\n", set.version)
 	switch {
@@ -188,7 +192,7 @@ func (set settings) text() string {
 	return b.String()
 }
 
-// readSettings reads what text has written.
+// readSettings reads what the simulated hosts and the checks must know of a cluster.conf.
 func readSettings(text string) (settings, error) {
 	doc, err := conf.Parse("cluster.conf", []byte(text))
 	if err != nil {
@@ -206,14 +210,21 @@ func readSettings(text string) (settings, error) {
 			set.device = device
 		}
 	}
+	switch {
+	case set.device != "":
+	case c.HasWitness():
+		set.device = witnessDevices[0]
+	case c.QuorumDisk != nil:
+		set.device = quorumDevices[0]
+	case c.Arbiter != nil:
+		set.device = quorumDevices[1]
+	}
 	text = asVMs.Replace(text)
 	if !c.TwoNode {
 		set.expected = c.ExpectedVotes
 	}
 	if len(c.Nodes) > 0 {
-		for _, m := range c.Nodes[0].Fence {
-			set.fencing = append(set.fencing, m.Name)
-		}
+		set.fencing = fencingOf(c, c.Nodes[0])
 	}
 	for _, n := range c.Nodes {
 		set.nodes = set.nodes.With(n.ID)
@@ -226,14 +237,10 @@ func readSettings(text string) (settings, error) {
 	if more {
 		set.domains = strings.Split(inner, "\n")
 	}
-	for line := range strings.Lines(text) {
-		attrs, is := strings.CutPrefix(line, `<vm name="`)
-		if !is {
-			continue
-		}
-		name, attrs, _ := strings.Cut(attrs, `"`)
-		attrs, plain := strings.CutPrefix(strings.TrimSuffix(attrs, "/>\n"), ` autostart="0"`)
-		set.services = append(set.services, service{name: name, autostart: !plain, attrs: attrs})
+	for _, svc := range c.Services {
+		_, attrs, _ := strings.Cut(text, `<vm name="`+svc.Name+`"`)
+		attrs, _, _ = strings.Cut(attrs, "/>")
+		set.services = append(set.services, service{name: svc.Name, autostart: svc.Autostart, attrs: strings.TrimPrefix(attrs, ` autostart="0"`)})
 	}
 	return set, nil
 }

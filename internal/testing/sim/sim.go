@@ -13,6 +13,8 @@ import (
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
 )
 
 // Sim is one simulated cluster. Its time is in milliseconds since it began.
@@ -41,6 +43,7 @@ type Sim struct {
 
 	quorumDevice    quorumDevice
 	witness         *qdisk.Contents // the original
+	heartbeat       int64           // the interval of the witness
 	awaitingVerdict bool            // a ring waits for qdiskd, and the next attempt is scheduled
 
 	acknowledgedTPM map[string]int   // by VM: the TPM in the newest record that all members stored
@@ -104,6 +107,9 @@ func (s *Sim) trace(node cluster.NodeID, format string, args ...any) {
 	}
 }
 
+// conf returns the cluster.conf with which the run began.
+func (s *Sim) conf() *conf.Config { return s.settings(s.activeConfigs[s.set.version]).conf }
+
 func (s *Sim) host(id cluster.NodeID) *host {
 	if id == 0 || int(id) > len(s.hosts) {
 		return nil
@@ -125,7 +131,7 @@ func build(set settings, seed uint64) *Sim {
 	for _, id := range set.nodes {
 		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]simhost.Outcome{}, outages: map[string]outage{}}
 		h.hooksEnd = map[int64]int64{}
-		h.dog = h.rng.IntN(2) == 0 || set.hasWitness() // ccs --setup provides one
+		h.dog = h.rng.IntN(2) == 0 || set.hasWitness() || set.file != "" && slices.Contains(set.fencing, "watchdog") // ccs --setup provides one
 		if h.rng.IntN(4) == 0 {
 			h.skew = pick(h.rng, skews...)
 		}
@@ -203,15 +209,33 @@ func (s *Sim) convalesce() (quietSince int64) {
 		}
 	}
 	s.run(healed)
+	s.outlastDelays()
 	if s.unsettled() { // a retry must not depend on the restart that follows
 		s.run(s.now + retryBound + 5000)
 	}
 	s.recoverServices()
 	s.run(s.now + settleTime)
+	s.outlastDelays()
 	if slices.Contains(s.set.fencing, "watchdog") || s.unsettled() {
 		s.run(s.now + fencingTime)
 	}
 	return s.now - settleTime
+}
+
+// outlastDelays lets the delays of cluster.conf pass while the cluster waits for a node that is gone.
+func (s *Sim) outlastDelays() {
+	c := s.conf()
+	longest := c.FenceDaemon.PostJoinDelay + timing.Derive(c.Timing()).Watchdog + timing.DeviceTimeout
+	waits := func() bool { return s.anyGone() && (s.inStep() == nil || s.fencing()) }
+	for end := s.now + longest.Milliseconds(); s.now < end && s.broken == nil && waits(); {
+		if s.run(s.now + 5000); !waits() {
+			s.run(s.now + settleTime)
+		}
+	}
+}
+
+func (s *Sim) anyGone() bool {
+	return slices.ContainsFunc(s.hosts, func(h *host) bool { return h.gone })
 }
 
 const (
@@ -232,7 +256,9 @@ func (s *Sim) heal() {
 	s.world.Forgive()
 	for _, h := range s.hosts {
 		h.MutedUntil, h.stuckUntil, h.hangs, h.group, h.parted = min(h.MutedUntil, s.now), 0, min(h.hangs, s.now), 0, nil
-		clear(h.agent)
+		if !h.gone || !s.watchdogSuffices(h) {
+			clear(h.agent)
+		}
 		h.hook, h.bootTakes = "", 0
 		h.endSlowness()
 		for _, need := range simhost.NeedNames() {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,22 +22,35 @@ func TestKept(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			var trace strings.Builder
-			if err := read(t, file).Run(func(_ int64, node cluster.NodeID, what string) { fmt.Fprintln(&trace, node, what) }); err != nil {
-				t.Error(err)
-			}
-			reported := trace.String()
-			text, _ := os.ReadFile(file)
-			for line := range strings.Lines(string(text)) {
-				line = strings.TrimSpace(line)
-				if want, ok := strings.CutPrefix(line, "# wants: "); ok && !strings.Contains(reported, want) {
-					t.Errorf("it never happens: %s", want)
-				}
-				if never, ok := strings.CutPrefix(line, "# never: "); ok && strings.Contains(reported, never) {
-					t.Errorf("it happens: %s", never)
-				}
+			playKept(t, file, read(t, file))
+			for seed := range *timings {
+				t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
+					p := read(t, file)
+					p.Seed = seed + 1
+					playKept(t, file, p)
+				})
 			}
 		})
+	}
+}
+
+var timings = flag.Uint64("timings", 0, "also run each kept schedule with this many other seeds")
+
+func playKept(t *testing.T, file string, p *Schedule) {
+	var trace strings.Builder
+	if err := p.Run(func(_ int64, node cluster.NodeID, what string) { fmt.Fprintln(&trace, node, what) }); err != nil {
+		t.Error(err)
+	}
+	reported := trace.String()
+	text, _ := os.ReadFile(file)
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if want, ok := strings.CutPrefix(line, "# wants: "); ok && !strings.Contains(reported, want) {
+			t.Errorf("it never happens: %s", want)
+		}
+		if never, ok := strings.CutPrefix(line, "# never: "); ok && strings.Contains(reported, never) {
+			t.Errorf("it happens: %s", never)
+		}
 	}
 }
 
@@ -71,8 +85,7 @@ func TestPlanted(t *testing.T) {
 // TestScheduleFile reads back what is written.
 func TestScheduleFile(t *testing.T) {
 	for seed := range uint64(200) {
-		make := []func(uint64) *Schedule{New, NewServices}[seed%2]
-		want := make(seed).String()
+		want := generators[int(seed)%len(generators)].schedule(seed).String()
 		p, err := Parse(want)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -84,6 +97,26 @@ func TestScheduleFile(t *testing.T) {
 	for _, text := range []string{"", "seed x\n----\n", "seed 1\n<cluster\n----\n", New(1).String() + "x down node1\n"} {
 		if _, err := Parse(text); err == nil {
 			t.Errorf("%q is read without an error", text)
+		}
+	}
+}
+
+func TestGivenFileRuns(t *testing.T) {
+	text := "seed 1\n" + defaultSettings(2, 1).text() + "----\n"
+	p, err := Parse(strings.Replace(text, "<totem ", `<totem consensus="777" `, 1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := p.play(nil)
+	if active := s.inStep().core.Text(); err != nil || active != p.settings.file || !strings.Contains(active, "777") {
+		t.Errorf("the cluster runs %s: %v", active, err)
+	}
+	for old, changed := range map[string]string{
+		`<device name="bmc1"`: `<device name="bmc1" delay="5"`, "<totem ": `<totem join="60" `, "<clusternodes>": "<dlm/><clusternodes>",
+		`name="node2"`: `name="host2"`, "fence_ipmilan": "fence_kdump",
+	} {
+		if _, err := Parse(strings.Replace(text, old, changed, 1)); err == nil || !strings.Contains(err.Error(), "cannot apply") {
+			t.Errorf("with %s: %v; want a refusal", changed, err)
 		}
 	}
 }

@@ -117,6 +117,10 @@ func (s *Sim) fenceNode(at, victim *host) {
 			incarnation = m.Incarnation(victim.ID)
 		}
 		if _, err := (powerSwitch{at}).Fence(context.Background(), p.core.Conf(), a); err == nil && at.proc == p {
+			if victim.visiblyWrites(at) { // fence_node rejects that success
+				continue
+			}
+			victim.lieHidden = true
 			s.nodeFaultAt[victim.ID] = s.now // I20 allows what an administrator asks for, even if the agent has lied
 			victim.cutBy = nil               // the administrator's node may be in a partition without quorum
 			s.ask(at, &request{verb: "fence_node"}, func(id string) rgmanager.Event {
@@ -146,6 +150,11 @@ func (h *host) belied(by *host) {
 		}
 		h.s.after(wait, check)
 	}
+}
+
+// undetectablyAlive reports whether a fence device has lied about a host, and nothing could show that.
+func (h *host) undetectablyAlive() bool {
+	return h.lied != nil && h.apart && (!h.s.set.hasWitness() || h.lieHidden)
 }
 
 // lose cuts a host off by a device that works. The fabric refuses a host that no

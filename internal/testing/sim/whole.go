@@ -133,17 +133,17 @@ func (s *Sim) wholeService(m *rgmanager.Manager, st *cluster.Status, name string
 // node has an outdated copy left to remove.
 func (s *Sim) allRuns() bool {
 	p := s.wholeCluster()
-	if p == nil || len(s.disturbances) > 0 {
+	if p == nil || len(s.disturbances) > 0 || s.unsettled() || p.core.Manager().Maintenance.Active() {
 		return false
 	}
 	m := p.core.Manager()
 	st := m.Status(p.h.ID)
-	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && len(h.outdatedCopies()) > 0 }) {
+	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && (len(h.outdatedCopies()) > 0 || h.proc.awaitsReply()) }) {
 		return false
 	}
 	return !slices.ContainsFunc(st.Services, func(svc cluster.Service) bool {
 		recorded := m.VMRecords[svc.Name].Version.Holder == svc.Owner
-		return svc.State != cluster.Started || !recorded || !s.wholeService(m, &st, svc.Name)
+		return svc.State != cluster.Started || !recorded || m.Services[svc.Name].Busy != "" || !s.wholeService(m, &st, svc.Name)
 	})
 }
 

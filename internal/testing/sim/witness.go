@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +19,7 @@ var witnessDevices = []string{
 	`<cman quorum_dev_poll="1000"/><quorumd device="/witness" witness="1"/>`,
 }
 
-// witnessTick is the heartbeat interval for the simulation's token, in milliseconds.
+// witnessTick is the interval at which cmand and corosync ask qdiskd, in milliseconds.
 const witnessTick = 100
 
 func (set settings) hasWitness() bool { return slices.Contains(witnessDevices, set.device) }
@@ -29,6 +31,7 @@ type witnessUser struct {
 	stalledUntil int64 // the file does not answer until then
 	unplugged    bool  // while it is cut off, the host can tell that its own link has failed
 	paired       string
+	copied       bool // the path has led to a copy at some time
 
 	election *qdisk.Election // nil while corosync does not run
 	cycle    *qdisk.Cycle    // the heartbeat in flight
@@ -55,6 +58,7 @@ func (s *Sim) uptime() time.Duration { return time.Hour + time.Duration(s.now)*t
 
 // startWitness gives all hosts the same empty witness.
 func (s *Sim) startWitness() {
+	s.heartbeat = s.conf().QuorumDisk.Interval.Milliseconds()
 	s.witness = &qdisk.Contents{Identity: "original"}
 	for _, h := range s.hosts {
 		h.witness.file = s.witness
@@ -75,9 +79,10 @@ func (s *Sim) tickWitness() {
 		}
 		h.recount()
 		h.checkLoneLease()
-		h.enforceLeases()
+		h.lieHidden = h.lied != nil && (h.lieHidden || !h.visiblyWrites(h.lied))
+		h.leaseEnd()
 	}
-	s.after(witnessTick, s.tickWitness)
+	s.after(s.heartbeat, s.tickWitness)
 }
 
 // faultWitness plays the command `witness stalls MS`, `witness copied` or `witness unplugged` for some hosts.
@@ -91,7 +96,7 @@ func (s *Sim) faultWitness(o order) {
 			}
 			w.stalledUntil = s.now + int64(o.number)
 		case "copied":
-			copied, w.file = *w.file, &copied
+			copied, w.file, w.copied = *w.file, &copied, true
 			copied.Identity = "copy at " + s.uptime().String()
 		case "unplugged":
 			w.unplugged = true
@@ -172,6 +177,7 @@ func (h *host) beatWitness() bool {
 // logOut ends qdiskd. On a host that still has power, it clears its claim.
 func (h *host) logOut() {
 	w := &h.witness
+	w.election.SetGuard(w.leases.guard)
 	w.election.Withdraw("qdiskd has stopped")
 	if own := w.election.NextBlock(); h.powered && own != nil && w.stalledUntil <= h.s.now {
 		own.State = qdisk.None
@@ -256,35 +262,23 @@ func (h *host) witnessEnded(victim cluster.NodeID) bool {
 	return e != nil && h.corosync && h.hangs <= h.s.now && e.Ended().Has(victim)
 }
 
-// enforceLeases is the watchdog process. It kills as late as its promise allows, if the VMs are stuck.
-func (h *host) enforceLeases() {
-	s, l := h.s, &h.witness.leases
-	if !h.powered {
-		return
+// Pulse implements daemon.Witness.
+func (h *host) Pulse(context.Context) cluster.Pulse {
+	if e := h.witness.election; e != nil && h.corosync {
+		return e.Pulse(h.s.uptime())
 	}
-	c := s.settings(h.disk.conf).conf
-	if r := h.ring; r != nil && !r.torn && len(r.hosts) == 2 {
-		l.ring = s.uptime() + c.QuorumDisk.RingLease
+	return cluster.Pulse{}
+}
+
+// AwaitEnded implements daemon.Witness. op.awaitWitness does its work in virtual time.
+func (*host) AwaitEnded(context.Context, cluster.NodeID) error { return errors.ErrUnsupported }
+
+// visiblyWrites reports whether a host's heartbeats reach the witness, and another host can read them.
+func (h *host) visiblyWrites(to *host) bool {
+	beats := func(h *host) bool {
+		return h.corosync && h.witness.election != nil && max(h.hangs, h.witness.stalledUntil)+2*h.s.heartbeat <= h.s.now
 	}
-	lapsed := s.uptime() - max(l.witness, l.ring)
-	switch {
-	case !h.dog || h.disarmed || h.unguarded():
-		l.guard = qdisk.Guard{}
-	case lapsed < 0:
-		l.guard = qdisk.Guard{RingLease: c.QuorumDisk.RingLease, DeviceTimeout: c.WatchdogTimeout}
-	case l.guard == qdisk.Guard{} || len(h.Runs) == 0:
-	case lapsed >= l.guard.DeviceTimeout:
-		s.trace(h.ID, "resets itself: its leases have expired")
-		h.off()
-		s.after(between(h.rng, 5000, 40000), h.boot)
-	case h.stuckUntil <= s.now:
-		for _, name := range slices.DeleteFunc(h.Names(), func(name string) bool { return !isVM(name) }) {
-			s.trace(h.ID, "kills %s: its leases have expired", vmOf(name))
-			s.checkDestroyed(h, name, "its leases have expired")
-			s.checkHarm(h, name, "its leases have expired")
-			h.vanish(name, "crashed")
-		}
-	}
+	return beats(h) && beats(to) && h.witness.file == to.witness.file
 }
 
 // checkLoneLease fails if a lone node loses the vote during a restart of the storage (I20).
@@ -292,7 +286,7 @@ func (h *host) checkLoneLease() {
 	s, w := h.s, &h.witness
 	alone := h.ring != nil && !h.ring.torn && len(h.ring.hosts) == 1 && h.hangs <= s.now
 	withinRestart := w.stalledUntil > s.now && s.now-w.stalledSince <= timing.StorageRestart.Milliseconds()
-	hadLease := w.aloneAt != 0 && w.aloneAt+5*witnessTick < w.stalledSince
+	hadLease := w.aloneAt != 0 && w.aloneAt+5*s.heartbeat < w.stalledSince
 	switch {
 	case alone && h.castsVote():
 		if w.aloneAt == 0 {

@@ -1,0 +1,143 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/admin/setup"
+)
+
+// defaultSettings returns the file of ccs --setup for that many nodes, with plain VMs.
+func defaultSettings(nodes, vms int) settings {
+	var list []setup.Node
+	for i := range nodes {
+		list = append(list, setup.Node{Name: fmt.Sprint("node", i+1), Address: fmt.Sprint("192.0.2.", i+1), User: "fence", Password: "secret", Cipher: setup.Ciphers[0]})
+	}
+	set, err := givenSettings(string(setup.Recommended("sim", list, map[int]string{2: "/witness"}[nodes])))
+	if err != nil {
+		panic(err) // ccs --setup writes a setting that the simulation must learn
+	}
+	for _, name := range allVMs[:vms] {
+		set.services = append(set.services, service{name: name, autostart: true})
+	}
+	set.file = set.editedFile()
+	return set
+}
+
+// kind is a fault or a request, with its repair. Each part has commands that are separated by semicolons.
+//
+// N is a node, O another one, ALL all of them, and VM a VM. MS is the time until the repair. {a|b} is a choice, and
+// "wait 5000" a random pause of at most that many milliseconds.
+type kind struct{ begin, repair string }
+
+// pool lists the faults and requests. A pair adds witnessPool. The compound ones of happening.go are drawn too.
+var pool = []kind{
+	{"down N", "up N"},
+	{"down N after {1|2|3|5|8|13|21}", "up N"},
+	{"down ALL", "up {N|ALL}"},
+	{"agent {fails|hangs} power N; down N", "agent works N; up N"},
+	{"agent fails power N; gone N", ""},
+	{"killed N {|after 2|after 5|after 13}", "up N"},
+	{"bounce {N|N|ALL} MS", ""},
+	{"{stall|hang} N MS", ""},
+	{"{mute|stuck} N MS", ""},
+	{"{ring|lose} N", ""},
+	{"{cut|cut|firewall} N", "heal"},
+	{"agent fails power {N|ALL}; cut N", "heal; agent works ALL"},
+	{"part N O", "heal"},
+	{"agent {fails|anyway|late|hangs|from1|lies|wrong} power N", "agent works N"},
+	{"agent {lies|fails} power N; {stall|mute|hang} N MS; wait 1000; cut N", "heal; agent works N"},
+	{"fails {start|stop|stop|migrate} VM {N|ALL} {cleanly|anyway|lost}", "works start VM ALL; works stop VM ALL; works migrate VM ALL"},
+	{"fails store N cleanly", "works store N"},
+	{"disk N full", "disk N works"},
+	{"slow N {200|3000|20000}", "slow N 0"},
+	{"break {io|storage|uplink} {N|ALL}", "repair io ALL; repair storage ALL; repair uplink ALL"},
+	{"break {probe|slow-probe} N", "repair probe N; repair slow-probe N"},
+	{"clock N {-7200|-60|3|60|7200}", ""},
+	{"{crash|poweroff} VM", ""},
+	{"guest VM {idle|reports}", ""},
+	{"snapshot VM", ""},
+	{"{leave|shutdown} N", "up N"},
+	{"leave N", "up N; wait 5000; leave N"},
+	{"{stopall N|shutdown ALL}", "up {N|N O|ALL}"},
+	{"backup N", "down {N|N|ALL}; restore N; wait 20000; up {N|ALL}"},
+	{"backup ALL", "down ALL; restore ALL; up ALL"},
+	{"down N; wipe N", "up N"},
+	{"upgrade N older", "upgrade N"},
+	{"{migrate|migrate|relocate} VM on N at O", ""},
+	{"{restart|reset|force-off} VM at N", "enable VM at O"},
+	{"{disable|disable|stop} VM at N", "enable VM at O"},
+	{"freeze VM at N", "unfreeze VM at O"},
+	{"pause VM at N", "resume VM at O"},
+	{"drain at N", "undrain at N"},
+	{"lock at N", "unlock at O"},
+	{"maintenance-on at N", "maintenance-off at O"},
+	{"update at N {|VM|vm:a vm:b}", "update at O vm:a vm:b vm:c"},
+	{"{fence_node|acknowledge} N at O", "up N"},
+	{"reboot {all|N} at O", ""},
+	{"{hold|job} VM MS", ""},
+	{"move-disk VM {copying|switching|storing} {nothing|nothing|down|cut|killed|abort|crash|peer-killed} {0|50|200}", ""},
+	{"{virsh-start|virsh-start|running|moved} VM N", ""},
+}
+
+var witnessPool = []kind{
+	{"witness stalls {N|ALL} MS", ""},
+	{"witness stalls ALL MS; break io ALL", "repair io ALL"},
+	{"witness unplugged N; cut N", "heal"},
+	{"witness copied {N|ALL}", ""},
+}
+
+// NewDefaults makes a schedule for the file of ccs --setup. It draws a few kinds of faults and requests, so that
+// these meet each other often. A fault may last until the end.
+func NewDefaults(seed uint64) *Schedule {
+	r := rand.New(rand.NewPCG(seed, 26<<32))
+	p := &Schedule{Seed: seed, settings: defaultSettings(2+r.IntN(2), 1+r.IntN(3))}
+	all := pool
+	if p.settings.hasWitness() {
+		all = slices.Concat(pool, witnessPool)
+	}
+	const compoundShare = 4
+	drawn := r.Perm(len(all) + compoundShare)[:2+r.IntN(5)]
+	g, at := generator{r, p.settings, pick(r, p.settings.nodes...)}, between(r, 8000, 15_000)
+	p.add(0, "brief")
+	for range 2 + r.IntN(8) {
+		if i := pick(r, drawn...); i < len(all) {
+			p.addKind(g, all[i], at)
+		} else {
+			p.addLines(late(g.next(), at))
+		}
+		at += between(r, 0, pick[int64](r, 200, 3000, 12_000, 40_000))
+	}
+	p.add(at+pick[int64](r, 0, 0, 0, 20_000, 20_000, 60_000, 130_000, 450_000), "heal")
+	return p
+}
+
+var choice = regexp.MustCompile(`\{.*?\}`)
+
+func (p *Schedule) addKind(g generator, k kind, at int64) {
+	r, id := g.r, pick(g.r, g.set.nodes...)
+	var all []string
+	for _, id := range g.set.nodes {
+		all = append(all, nodeName(id))
+	}
+	lasts := between(r, 100, pick[int64](r, 3000, 15_000, 15_000, 60_000, 60_000, 150_000))
+	words := strings.NewReplacer("N", nodeName(id), "O", nodeName(pick(r, g.set.nodes.Without(id)...)), "ALL", strings.Join(all, " "),
+		"VM", g.service(), "MS", fmt.Sprint(lasts))
+	add := func(at int64, commands string) {
+		commands = choice.ReplaceAllStringFunc(commands, func(c string) string { return pick(r, strings.Split(strings.Trim(c, "{}"), "|")...) })
+		for line := range strings.SplitSeq(words.Replace(commands), "; ") {
+			if longest, err := strconv.ParseInt(strings.TrimPrefix(line, "wait "), 10, 64); err == nil {
+				at += between(r, 0, longest)
+			} else {
+				p.add(at, line)
+			}
+		}
+	}
+	if add(at, k.begin); k.repair != "" && r.IntN(4) > 0 {
+		add(at+lasts, k.repair)
+	}
+}
