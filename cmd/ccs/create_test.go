@@ -47,6 +47,12 @@ func TestSetup(t *testing.T) {
 	r.wantSteps("start n1", "start n2", "start n3")
 }
 
+func TestSetupSendsARejectedPasswordOnce(t *testing.T) {
+	r := newRack(t, nil)
+	r.faults = []string{"locks b1"}
+	r.want(1, "--setup a n1=b1 n2=b2 n3=b3"+login, "nothing was changed", "the BMC rejects the password")
+}
+
 func TestSetupReportsAllProblemsAtOnce(t *testing.T) {
 	r := newRack(t, map[string]string{"n2/cluster.conf": threeNodes, "n3/config/1": "x"})
 	r.faults = []string{"clock n2", "bmc b1", "off b2", "name n3", "port n1"}

@@ -183,6 +183,11 @@ func (r *rack) examine(name, question string) (string, error) {
 	}
 	a := setup.Answer{Addresses: map[string]netip.Addr{}, Host: cluster.Identity{GUID: r.guids[name]}}
 	switch {
+	case q.BMC != nil && r.has("locks", q.BMC.Address):
+		if q.BMC.Cipher != setup.Ciphers[0] {
+			r.t.Error("a rejected password is sent with another cipher suite")
+		}
+		a = setup.Answer{Diagnosis: "the BMC rejects the password", Rejected: true}
 	case q.BMC != nil:
 		a.BMC.GUID = r.guids[q.BMC.Address]
 	case q.Watchdog:
@@ -218,6 +223,8 @@ func (r *rack) bmc(input string) string {
 	}
 	wrongCipher := r.has("cipher", given["ip"]) != (given["cipher"] == "17")
 	switch {
+	case r.has("locks", given["ip"]):
+		r.t.Error("the agent sends a rejected password again")
 	case given["action"] != "status":
 		r.t.Errorf("a BMC gets the action %q", given["action"])
 	case r.has("bmc", given["ip"]) || wrongCipher || given["password"] != bmcPassword:

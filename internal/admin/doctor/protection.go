@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -13,9 +14,10 @@ var riskRemedies = map[cluster.RiskKind]string{
 }
 
 var defectRemedies = map[cluster.DefectKind]string{
-	cluster.DefectWiring:      "ipmitool lan print # then correct the device with ccs --change, or the cables and run fence_check --prove",
-	cluster.DefectFenceDevice: "fence_check --all -e",
-	cluster.DefectWatchdog:    "modprobe softdog; systemctl restart cmand",
+	cluster.DefectWiring:       "ipmitool lan print # then correct the device with ccs --change, or the cables and run fence_check --prove",
+	cluster.DefectFenceDevice:  "fence_check --all -e",
+	cluster.DefectWatchdogTest: "wdctl # then use another driver, restart cmand, and run fence_check --prove",
+	cluster.DefectWatchdog:     "modprobe softdog; systemctl restart cmand # unless the check watchdog names another cause",
 }
 
 // unproven returns the defects and assumptions of a report. The nodes' own checks cover the migration paths.
@@ -28,6 +30,20 @@ func unproven(report cluster.Protection) (found []cluster.Finding) {
 	for _, node := range report.FenceUnproven {
 		found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Node: node, Check: "protection",
 			Text: "it is unproven that this node's fence devices switch this node and no other", Command: "fence_check --prove # fences each node; only while no guest runs"})
+	}
+	return found
+}
+
+// driverFact is the subject and the item under which a node reports the driver of its watchdog.
+const driverFact = "watchdog driver"
+
+// UnprovenWatchdogs returns advice for each watchdog that has not had its real test.
+func UnprovenWatchdogs(report cluster.Protection, all []cluster.Examination) (found []cluster.Finding) {
+	for _, e := range all {
+		if driver := e.Facts[driverFact][driverFact]; driver != "" && slices.Contains(report.WatchdogUnproven, e.Node) {
+			found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Node: e.Node, Check: "watchdog",
+				Text: fmt.Sprintf("it is unproven that the watchdog driver %q resets this node", driver), Command: "fence_check --prove # resets each node; only while no guest runs"})
+		}
 	}
 	return found
 }

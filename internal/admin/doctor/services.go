@@ -67,6 +67,7 @@ func watchdogDevice(ctx context.Context, h *host, out *notes) error {
 
 // watchdogDriver reports what the driver has refused.
 func watchdogDriver(h *host, armed watchdog.Armed, out *notes) {
+	out.fact(driverFact, driverFact, armed.Driver)
 	switch {
 	case armed.Problem != "" && h.Conf.ReliesOnWatchdog(*h.Node):
 		out.warn("systemctl restart cmand # after the repair", "%s", armed.Problem)

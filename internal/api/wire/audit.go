@@ -35,6 +35,7 @@ type ProofRequest struct {
 // ProofAnswer is the result of ProveFencing.
 type ProofAnswer struct {
 	Problem string `json:"problem,omitempty"` // why the test was refused or has failed
+	Detail  string `json:"detail,omitempty"`  // the time that a watchdog took, as a sentence
 }
 
 // TryConfig tests what a cluster.conf changes. For a cmand that lacks the request, everything is unproven.

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -19,14 +20,33 @@ import (
 	"fangnetz/internal/host/audit"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/ssh"
+	"fangnetz/internal/sys/wait"
 )
 
 // auditHost implements daemon.AuditHost.
 type auditHost struct {
 	*fence.Fencer
-	vms *hypervisor.Host
+	vms            *hypervisor.Host
+	watchdogSocket string
+}
+
+func (h auditHost) DescribeWatchdog(ctx context.Context) (watchdog.Armed, error) {
+	return watchdog.Describe(ctx, h.watchdogSocket)
+}
+
+// syncTime limits the sync before a watchdog's test, because a share may hang.
+const syncTime = 5 * time.Second
+
+func (h auditHost) ExpireWatchdog(ctx context.Context, withhold time.Duration) (watchdog.Armed, error) {
+	if withhold > 0 {
+		limited, cancel := context.WithTimeout(ctx, syncTime)
+		defer cancel()
+		_, _ = wait.Call(limited, func(context.Context) (bool, error) { syscall.Sync(); return true, nil })
+	}
+	return watchdog.Expire(ctx, h.watchdogSocket, withhold)
 }
 
 func (auditHost) TryRoute(ctx context.Context, r audit.Route) error {

@@ -141,7 +141,12 @@ func (v *visit) all(ctx context.Context, st cluster.Status) error {
 		st = now
 	}
 	v.take(a.Nodes, st)
-	v.findings = append(v.findings, doctor.Protection(ctx, st, v.client.Protection)...)
+	var report cluster.Protection
+	v.findings = append(v.findings, doctor.Protection(ctx, st, func(ctx context.Context) (_ cluster.Protection, err error) {
+		report, err = v.client.Protection(ctx)
+		return report, err
+	})...)
+	v.findings = append(v.findings, doctor.UnprovenWatchdogs(report, a.Nodes)...)
 	for _, n := range a.Silent {
 		v.add(cluster.FoundError, n.Node, "cmand", "ssh "+n.Node+" systemctl status cmand", "this node was not checked: "+n.Problem)
 	}

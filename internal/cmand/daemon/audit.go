@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/audit"
 	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/wiring"
@@ -28,6 +29,9 @@ type AuditHost interface {
 	MixedNetworks(ctx context.Context, self string, others []string) []string
 	// RunsGuests reports whether any guest runs on this host, managed or not.
 	RunsGuests(ctx context.Context) (bool, error)
+	// DescribeWatchdog and ExpireWatchdog are watchdog.Describe and watchdog.Expire.
+	DescribeWatchdog(ctx context.Context) (watchdog.Armed, error)
+	ExpireWatchdog(ctx context.Context, withhold time.Duration) (watchdog.Armed, error)
 }
 
 const (

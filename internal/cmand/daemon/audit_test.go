@@ -112,3 +112,22 @@ func TestEnableAbortsARealTest(t *testing.T) {
 		}
 	})
 }
+
+// After its real test has failed, neither fence_node nor the cluster uses an outlet.
+func TestMiswiredOutletIsNotUsed(t *testing.T) {
+	withOutlets(t, func(t *testing.T, o *outlets, _ string) {
+		o.cuts = map[cluster.NodeID]cluster.NodeID{2: 3}
+		o.prove(1, 2)
+		o.Start(3)
+		o.Pass(time.Minute)
+		a, err := o.Node(1).Fence(t.Context(), wire.FenceRequest{Node: "node2", Action: wire.FenceOff})
+		if err != nil || a.Result != wire.FenceFailed || o.off.Load() != 1 {
+			t.Errorf("fence_node = %+v, %v, after %d power-offs", a, err, o.off.Load())
+		}
+		o.PowerOff(2)
+		o.Pass(time.Minute)
+		if st, _ := o.Node(1).Status(t.Context()); len(st.Fencing) != 1 || !strings.Contains(st.Fencing[0].LastError, "not used") {
+			t.Errorf("the fencing queue is %+v", st.Fencing)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
@@ -21,16 +22,19 @@ type auditQuestion struct {
 	Routes  bool               `json:",omitempty"` // test the migration paths
 	Guests  bool               `json:",omitempty"` // fail if a guest runs
 	Prove   *wire.ProofRequest `json:",omitempty"` // make a real test for the user By
+	Expire  *expiryQuestion    `json:",omitempty"`
 	By      string             `json:",omitempty"`
 	// Config is a cluster.conf whose changes are to be tested: the fence devices of Victim, or all others if that is 0.
 	Config []byte         `json:",omitempty"`
 	Victim cluster.NodeID `json:",omitempty"`
 }
 
-// auditAnswer answers auditQuestion.Config and auditQuestion.Routes.
+// auditAnswer answers an auditQuestion.
 type auditAnswer struct {
 	Found    cluster.Audit
 	Problems []string
+	Watchdog watchdog.Armed `json:",omitzero"`
+	Detail   string         `json:",omitempty"` // of a real test
 }
 
 func (a *auditor) askAuditors(ctx context.Context, members []cluster.NodeID, q auditQuestion) []answer {
@@ -79,7 +83,9 @@ func (a *auditor) auditFor(ctx context.Context, q auditQuestion) answer {
 			err = errors.New("a guest runs there")
 		}
 	case q.Prove != nil:
-		err = a.prove(ctx, *q.Prove, q.By)
+		reply.Audit.Detail, err = a.prove(ctx, *q.Prove, q.By)
+	case q.Expire != nil:
+		reply.Audit.Watchdog, err = a.expireHere(ctx, *q.Expire)
 	default:
 		reply.Audit, err = a.tryHere(ctx, q)
 	}

@@ -32,7 +32,7 @@ func (a *auditor) ProveFencing(ctx context.Context, q wire.ProofRequest) (wire.P
 		tester = samplers(slices.Sorted(maps.Keys(before)), victim.ID)[0]
 	}
 	reply := a.askAuditor(context.WithoutCancel(ctx), tester, auditQuestion{Prove: &q, By: server.Caller(ctx)})
-	return wire.ProofAnswer{Problem: reply.Problem}, nil
+	return wire.ProofAnswer{Problem: reply.Problem, Detail: reply.Audit.Detail}, nil
 }
 
 // idleMembers returns the incarnation of each node, or why no real test may run now.
@@ -54,18 +54,18 @@ func (a *auditor) idleMembers(ctx context.Context) (incarnations map[cluster.Nod
 }
 
 // prove makes a real test from this node. The method may switch any node, so none may run a guest.
-func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) error {
+func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) (detail string, err error) {
 	c, victim, err := a.node(ctx, q.Node)
 	if err != nil {
-		return err
+		return "", err
 	}
-	methods := wiring.PowerMethods(c, victim)
+	methods := wiring.TestedMethods(c, victim)
 	at := slices.IndexFunc(methods, func(m wiring.Method) bool { return m.Index == q.Method-1 })
 	if at < 0 {
-		return fmt.Errorf("%s has no method %d that switches its power", victim.Name, q.Method)
+		return "", fmt.Errorf("%s has no method %d that switches its power or waits for its watchdog", victim.Name, q.Method)
 	}
 	if !a.proving.CompareAndSwap(false, true) {
-		return errors.New("nothing was fenced: another test is in progress")
+		return "", errors.New("nothing was fenced: another test is in progress")
 	}
 	defer a.proving.Store(false)
 	// Of two nodes that begin at once, at least one sees the other's claim when its own has arrived.
@@ -79,21 +79,29 @@ func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) err
 		a.amendAudit(after, func(own *cluster.Audit) { own.Testing, own.Tests = false, tests })
 		a.awaitAudit(after) // the next round sends it again
 	}()
-	m := methods[at]
-	if err := cmp.Or(a.awaitAudit(ctx), a.proofs.save(ctx, tests, m.Wiring), a.requireNoGuests(ctx, c, victim, m)); err != nil {
-		return fmt.Errorf("nothing was fenced: %w", err)
+	m, pending := methods[at], methods[at].Wiring
+	if m.Watchdog { // it cannot hit the tester
+		pending = ""
 	}
-	problem, err := a.fenceAsTest(ctx, c, victim, m.Index, by)
+	if err := cmp.Or(a.awaitAudit(ctx), a.proofs.save(ctx, tests, pending), a.requireNoGuests(ctx, c, victim, m)); err != nil {
+		return "", fmt.Errorf("nothing was fenced: %w", err)
+	}
+	var problem string
+	if m.Watchdog {
+		detail, problem, err = a.expireAsTest(ctx, c, victim, by)
+	} else {
+		problem, err = a.fenceAsTest(ctx, c, victim, m.Index, by)
+	}
 	if errors.As(err, new(agentFailure)) {
 		tests = withTest(tests, m.FailureKey(), cluster.FenceTest{At: time.Now().Unix(), Problem: err.Error()})
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	if tests = withTest(tests, m.Wiring, cluster.FenceTest{At: time.Now().Unix(), Problem: problem}); problem != "" {
-		return errors.New(problem)
+		return "", errors.New(problem)
 	}
-	return nil
+	return detail, nil
 }
 
 // requireNoGuests fails unless every node confirms that it runs no guest. It also refuses a BMC that is known to

@@ -157,29 +157,24 @@ func TestLeavingWhileOneAsks(t *testing.T) {
 func TestWatchdogAfterLeaving(t *testing.T) {
 	cutOff := func(c *daemontest.Cluster) { c.Net.Part(map[cluster.NodeID]int{1: 1}) }
 	for name, tt := range map[string]struct {
-		events func(*testing.T, *daemontest.Cluster)
-		needed bool
+		events    func(*daemontest.Cluster)
+		permitted bool
 	}{
-		"in a quorum":    {func(*testing.T, *daemontest.Cluster) {}, false},
-		"quorum is lost": {func(_ *testing.T, c *daemontest.Cluster) { cutOff(c) }, true},
-		"restarted without quorum": {func(_ *testing.T, c *daemontest.Cluster) {
+		"in a quorum":    {func(*daemontest.Cluster) {}, true},
+		"quorum is lost": {cutOff, false},
+		"restarted without quorum": {func(c *daemontest.Cluster) {
 			c.Kill(1)
-			cutOff(c)
-			c.Start(1)
-		}, true},
-		"started without quorum after a leave": {func(t *testing.T, c *daemontest.Cluster) {
-			endsWithin(t, c, c.Node(1), time.Minute)
 			cutOff(c)
 			c.Start(1)
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
-				tt.events(t, c)
+				tt.events(c)
 				n := c.Node(1)
 				c.Pass(100 * time.Millisecond)
-				if err := endsWithin(t, c, n, time.Minute); !errors.Is(err, local.ErrLeft) || n.NeedsWatchdog() != tt.needed {
-					t.Errorf("Run = %v, and NeedsWatchdog = %v", err, n.NeedsWatchdog())
+				if err := endsWithin(t, c, n, time.Minute); !errors.Is(err, local.ErrLeft) || n.MayDisarm() != tt.permitted {
+					t.Errorf("Run = %v, and MayDisarm = %v", err, n.MayDisarm())
 				}
 			})
 		})

@@ -53,7 +53,7 @@ func (m *Manager) Miswired(id cluster.NodeID, method conf.FenceMethod) string {
 		return ""
 	}
 	n := conf.Node{Name: m.nodeName(id), Fence: []conf.FenceMethod{method}}
-	if tested := wiring.PowerMethods(m.conf, n); len(tested) > 0 {
+	if tested := wiring.TestedMethods(m.conf, n); len(tested) > 0 {
 		return known.Miswired(m.conf, n, tested[0])
 	}
 	return ""
@@ -97,6 +97,9 @@ func (m *Manager) EnabledService() string {
 	}
 	return ""
 }
+
+// TestsWatchdogs reports whether all members can take part in the real test of a watchdog.
+func (m *Manager) TestsWatchdogs() bool { return m.protocol >= featureMiswired }
 
 // FenceTestObstacle returns why a node may not fence another one as a test, or "".
 func (m *Manager) FenceTestObstacle(tester cluster.NodeID) string {

@@ -2,6 +2,7 @@ package fence
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -46,5 +47,26 @@ func TestBMCPasswordIsNoArgument(t *testing.T) {
 		if id.Address != "192.0.2.9" || err != nil {
 			t.Errorf("%s: %+v, %v", secret.Key, id, err)
 		}
+	}
+}
+
+func TestRejectedPasswordIsSentOnce(t *testing.T) {
+	f := &Fencer{Path: t.TempDir()}
+	logIn := "echo >>" + f.Path + "/logins; echo 'RAKP 2 HMAC is invalid. Unable to establish session' >&2; exit 1\n"
+	for name, script := range map[string]string{"ipmitool": logIn, "fence_ipmilan": "/bin/grep -q status || exit 1; " + logIn} {
+		if err := os.WriteFile(f.Path+"/"+name, []byte("#!/bin/sh\n"+script), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	bmc := conf.FenceDevice{Name: "bmc", Agent: "fence_ipmilan", Attrs: []conf.Attr{{Key: "ip", Value: "192.0.2.1"}, {Key: "password", Value: "typo"}}}
+	c := &conf.Config{FenceDevices: []conf.FenceDevice{bmc}, Nodes: []conf.Node{{ID: 1, Name: "node1", Fence: []conf.FenceMethod{{Name: "m", Devices: []conf.Device{{Name: "bmc"}}}}}}}
+	for range 3 {
+		states, _ := f.Status(Periodic(t.Context()), c, 1, 0)
+		if _, err := f.BMCIdentity(Periodic(t.Context()), bmc); !errors.Is(err, ErrRejected) || !strings.Contains(states[0].Error, "rejects the password") {
+			t.Errorf("BMCIdentity = %v, Status = %+v", err, states)
+		}
+	}
+	if logins, _ := os.ReadFile(f.Path + "/logins"); len(logins) != 1 {
+		t.Errorf("%d logins; want 1", len(logins))
 	}
 }

@@ -18,6 +18,7 @@ type device struct {
 	identity string
 	asked    time.Duration // requested timeout
 	until    atomic.Int64  // monotonic time after which no keepalive is written
+	withheld time.Duration // nor before this time, for a test; it changes only while no pet goroutine runs
 	stop     chan struct{} // closed to stop the pet goroutine
 	stopped  chan struct{} // closed when the pet goroutine has returned
 }
@@ -99,6 +100,8 @@ func (d *device) allow(until time.Duration) {
 	d.until.Store(int64(min(until, monotonic()+d.timeout/2)))
 }
 
+func (d *device) mayPet() bool { return int64(monotonic()) < d.until.Load() }
+
 func (d *device) beginPetting(warn func(string, ...any)) {
 	d.stop, d.stopped = make(chan struct{}), make(chan struct{})
 	go d.pet(warn)
@@ -114,7 +117,7 @@ func (d *device) pet(warn func(string, ...any)) {
 	ticker := time.NewTicker(d.window() / 3)
 	defer ticker.Stop()
 	for failed := false; ; {
-		if int64(monotonic()) < d.until.Load() {
+		if d.mayPet() && monotonic() >= d.withheld {
 			err := d.keepalive()
 			if err != nil && !failed {
 				warn("the watchdog device does not work as agreed", "device", d.path, "err", err)

@@ -17,6 +17,7 @@ import (
 //	> {"v":1,"feed":{"at":81234567890}}
 //	> {"v":1,"configure":{...},"feed":{"at":81234567890},"said":81234567999}
 //	> {"v":1,"describe":true}
+//	> {"v":1,"describe":true,"expire":15000000000}
 //	> {"v":1,"disarm":{}}
 //	< {"v":1}
 //	< {"v":1,"error":"what went wrong"}
@@ -48,6 +49,8 @@ type request struct {
 	Feed      *feed     `json:"feed,omitempty"`
 	Disarm    *struct{} `json:"disarm,omitempty"`
 	Describe  bool      `json:"describe,omitempty"`
+	// Expire may accompany Describe; see the function Expire.
+	Expire *time.Duration `json:"expire,omitempty"`
 	// SentAt is the time at which a configure request was sent. It identifies the latest of several
 	// requests, in whatever order they are read. Earlier releases omit it, which gives 0.
 	SentAt time.Duration `json:"said,omitempty"`

@@ -64,6 +64,9 @@ func (p *process) handle(c *conn, r request) (*answer, error) {
 	case r.Configure != nil:
 		return p.configure(c, r)
 	case r.Describe:
+		if r.Expire != nil {
+			p.expire(*r.Expire)
+		}
 		return p.describe(), nil
 	}
 	var err error
@@ -124,12 +127,26 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 	return p.describe(), nil
 }
 
+func (p *process) expire(withhold time.Duration) {
+	p.change.Lock()
+	defer p.change.Unlock()
+	if d := p.device.Load(); d != nil {
+		d.endPetting()
+		if d.mayPet() {
+			_ = d.keepalive() // without it, the reset only comes earlier
+		}
+		d.withheld = monotonic() + withhold
+		d.beginPetting(p.devices.warn)
+	}
+}
+
 func (p *process) describe() *answer {
 	p.change.Lock()
 	defer p.change.Unlock()
 	armed := Armed{Problem: p.noted, Verifies: true, Services: true, Leases: true, Lockspaces: p.watchesLocks()}
 	if d := p.device.Load(); d != nil {
 		armed.Device, armed.Driver, armed.DeviceTimeout, armed.Pretimeout = true, d.identity, d.timeout, d.pretimeout
+		armed.Expiring = monotonic() < d.withheld
 	}
 	return &answer{Version: protocol, Armed: &armed}
 }

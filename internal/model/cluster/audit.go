@@ -1,6 +1,9 @@
 package cluster
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // Audit is what one node has found out about the fence devices and its migration paths.
 type Audit struct {
@@ -46,13 +49,19 @@ type DefectKind string
 
 // The kinds of defects.
 const (
-	DefectWiring      DefectKind = "wiring" // a fence method switches another machine, or none
-	DefectFenceDevice DefectKind = "fence_device"
-	DefectWatchdog    DefectKind = "watchdog"
-	DefectMigration   DefectKind = "migration"
+	DefectWiring       DefectKind = "wiring" // a fence method switches another machine, or none
+	DefectFenceDevice  DefectKind = "fence_device"
+	DefectWatchdog     DefectKind = "watchdog"
+	DefectWatchdogTest DefectKind = "watchdog_test" // the device has not reset its node in time
+	DefectMigration    DefectKind = "migration"
 )
 
 // NoWatchdog is the text of a DefectWatchdog.
 func NoWatchdog(node string) string {
 	return "fence_watchdog cannot fence " + node + ", because its cmand has no watchdog device"
+}
+
+// HasDefect reports whether a node has a defect of that kind.
+func (p Protection) HasDefect(node string, kind DefectKind) bool {
+	return slices.ContainsFunc(p.Defects, func(d Defect) bool { return d.Node == node && d.Kind == kind })
 }

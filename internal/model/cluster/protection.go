@@ -17,6 +17,8 @@ type Protection struct {
 	FenceUnchecked []string `json:"fence_unchecked,omitempty"`
 	// FenceUnproven are the nodes with a power method that is not proven to switch that very node.
 	FenceUnproven []string `json:"fence_unproven,omitempty"`
+	// WatchdogUnproven are the nodes whose watchdog device has not had its real test.
+	WatchdogUnproven []string `json:"watchdog_unproven,omitempty"`
 	// Defects count even if no started service is at risk.
 	Defects []Defect `json:"defects,omitempty"`
 	// FencedOnlyByBMC are the nodes that cannot be fenced after a power failure. Risks assumes that they can.

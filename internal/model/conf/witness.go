@@ -39,3 +39,11 @@ func (r *reader) watchdogTimeout(rm *etree.Element, c *Config) {
 		c.WatchdogTimeout = time.Duration(n) * time.Second
 	}
 }
+
+// WatchdogPromise is timing.DeviceAllowance for a device with that timeout.
+func (c *Config) WatchdogPromise(device time.Duration) time.Duration {
+	if !c.HasWitness() {
+		return timing.DeviceAllowance(device, 0)
+	}
+	return timing.DeviceAllowance(device, min(c.QuorumDisk.Lease, c.QuorumDisk.RingLease))
+}

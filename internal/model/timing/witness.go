@@ -39,3 +39,12 @@ func Ended(lease, device time.Duration) time.Duration {
 	own := lease + device
 	return own + own/clockRateError + ResetMargin
 }
+
+// DeviceAllowance returns how long after its last keepalive a watchdog device may reset its host, so that the other
+// nodes' wait still covers that. `lease` is the shorter lease of a witness, or 0.
+func DeviceAllowance(device, lease time.Duration) time.Duration {
+	if lease == 0 {
+		return max(device, DeviceTimeout) + watchdogMargin
+	}
+	return Ended(lease, device) - lease
+}

@@ -12,14 +12,15 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Method is a fence method that switches a node's power.
+// Method is a fence method that switches a node's power, or waits for its watchdog.
 type Method struct {
 	Index int // among all methods of the node
 	Name  string
 	// Wiring is a digest of the node's name and of the attributes that select the machine. A proof holds while it
 	// stays the same. It depends on no secret.
-	Wiring string
-	BMC    *conf.FenceDevice // nil for a PDU or hypervisor
+	Wiring   string
+	BMC      *conf.FenceDevice // nil for a PDU or hypervisor
+	Watchdog bool
 }
 
 var wiringAttrs = []string{"ip", "ipaddr", "hostname", "ipport", "udpport", "plug", "port", "switch", "target", "uuid", "systems_uri", "managed", "module_name", "modulename", "nodename"}
@@ -67,6 +68,17 @@ func PowerMethods(c *conf.Config, n conf.Node) (all []Method) {
 		if m.Wiring = fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", wiring))); power {
 			all = append(all, m)
 		}
+	}
+	return all
+}
+
+// TestedMethods returns the methods of a node that fence_check --prove tests: those that switch its power, and then
+// its watchdog.
+func TestedMethods(c *conf.Config, n conf.Node) []Method {
+	all := PowerMethods(c, n)
+	if c.ReliesOnWatchdog(n) {
+		i := slices.IndexFunc(n.Fence, func(m conf.FenceMethod) bool { return c.KindOf(m) == conf.FenceWatchdog })
+		all = append(all, Method{Index: i, Name: n.Fence[i].Name, Wiring: "watchdog/" + n.Name, Watchdog: true})
 	}
 	return all
 }

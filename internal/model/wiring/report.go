@@ -75,12 +75,19 @@ func (r Results) Complete(c *conf.Config, report *cluster.Protection) {
 		if !member || len(c.Nodes) == 1 {
 			continue
 		}
-		for _, m := range PowerMethods(c, n) {
+		for _, m := range TestedMethods(c, n) {
+			kind, unproven := cluster.DefectWiring, &report.FenceUnproven
+			if noDevice := m.Watchdog && report.HasDefect(n.Name, cluster.DefectWatchdog); noDevice {
+				continue
+			}
+			if m.Watchdog {
+				kind, unproven = cluster.DefectWatchdogTest, &report.WatchdogUnproven
+			}
 			proven, defect := r.Judge(c, n, m)
 			if defect = cmp.Or(defect, r.agentFailure(c, n, m)); defect != "" {
-				report.Defects = append(report.Defects, cluster.Defect{Node: n.Name, Kind: cluster.DefectWiring, Text: defect})
-			} else if !proven && !slices.Contains(report.FenceUnproven, n.Name) {
-				report.FenceUnproven = append(report.FenceUnproven, n.Name)
+				report.Defects = append(report.Defects, cluster.Defect{Node: n.Name, Kind: kind, Text: defect})
+			} else if !proven && !slices.Contains(*unproven, n.Name) {
+				*unproven = append(*unproven, n.Name)
 			}
 		}
 		for _, to := range c.Nodes {

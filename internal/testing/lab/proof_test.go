@@ -136,6 +136,8 @@ func TestRealFenceTest(t *testing.T) {
 		t.Fatalf("%+v", out)
 	}
 	awaitCheck(t, host1, allProven)
+	wantOutput(t, host2, "cmand doctor", `unproven that the watchdog driver "FIFO"`)
+	wantOutput(t, host2, "fence_check --prove && fence_check --prove", "reset "+host1.ClusterName(), "No member has an unproven")
 
 	host2.SetSwitch(Switch{Cuts: host1})
 	host1.Run(t.Context(), "fence_check", "--prove", host2.ClusterName()) // it ends with its host
@@ -232,4 +234,42 @@ func TestSetupInstallsSSHKeys(t *testing.T) {
 	shell(t, host2, "rm -r /root/.ssh")
 	wantOutput(t, host1, typed("ccs -i --restorecluster /root/backup", "yes"), "Restored version")
 	run(t, host2, "ssh", "-o", "BatchMode=yes", host3.ClusterName(), "true")
+}
+
+// TestSlowWatchdog has a device that takes longer than it says. The cluster does not rely on it after its real test.
+func TestSlowWatchdog(t *testing.T) {
+	prereq.Long(t)
+	p := newWitnessPair(t)
+	p.host2.AddWatchdog(time.Minute)
+	must(t, p.host2.PowerOff())
+	must(t, p.PowerOn(t.Context()))
+	addInBandIPMI(t, p.Hosts...)
+	p.form(t)
+	run(t, p.host1, "fence_check", "--all")
+	awaitCheck(t, p.host1, allProven)
+	wantFailure(t, p.host1, "fence_check --prove", "the node still ran")
+	awaitCheck(t, p.host2, "watchdog of host2.* has failed its real test")
+	pullCord(t, p.host2)
+	awaitOutputWithin(t, witnessDeadline, p.host1, "so it is not used", "clustat", "--history")
+}
+
+// TestSwappedBMCsAreNotUsed fences a node whose device would switch the survivor off, also after the survivor's reboot.
+func TestSwappedBMCsAreNotUsed(t *testing.T) {
+	prereq.Long(t)
+	p := newWitnessPair(t, "vm1")
+	addInBandIPMI(t, p.Hosts...)
+	p.form(t, p.host1.PowerAddress(), "first", p.host2.PowerAddress(), p.host1.PowerAddress(), "first", p.host2.PowerAddress())
+	p.place(t, p.host2, p.guests...)
+	owner := "belongs to " + p.host1.ClusterName()
+	awaitCheck(t, p.host1, owner)
+	must(t, p.host2.PowerOff())
+	p.awaitGuests(t, p.host1, p.guests...)
+	wantOutput(t, p.host1, "clustat --history", owner+", so it is not used")
+	must(t, p.host1.PowerOff())
+	p.bringUp(t, p.host1)
+	p.await(t, p.host1, "has quorum", func(st pairStatus) bool { return st.Quorate })
+	wantFailure(t, p.host1, "sleep 5; fence_node -vv "+p.host2.ClusterName(), "failed")
+	if !p.host1.On() {
+		t.Error("host1 has switched itself off")
+	}
 }

@@ -31,20 +31,26 @@ func (r *sanRig) partitionLUN(t *testing.T) (witness string) {
 	return SharedDisk + "1"
 }
 
-// TestStoragePulledCord runs a pair with shared LVM, GFS2, a witness and softdog, whose BMCs do not answer.
-func TestStoragePulledCord(t *testing.T) {
-	prereq.Long(t)
-	r := newSANRig(t, 2)
+// withWitness creates a witness, and gives it and the watchdog to a cluster.conf of two nodes.
+func (r *sanRig) withWitness(t *testing.T, twoNode string) string {
 	witness := r.partitionLUN(t)
 	config := strings.NewReplacer(
 		`<cman two_node="1" expected_votes="1"/>`, fmt.Sprintf(`<quorumd device=%q witness="1"/>`, witness),
 		"</fence>", `<method name="watchdog"><device name="watchdog"/></method></fence>`,
 		"</fencedevices>", `<fencedevice name="watchdog" agent="fence_watchdog"/></fencedevices>`,
-	).Replace(r.QEMUClusterConf(`<rm><vm name="vm1" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm></rm>`))
+	).Replace(twoNode)
 	r.check(t, r.host1.PowerOn(t.Context()))
 	r.check(t, r.host1.AwaitSSH(t.Context()))
 	r.sh(t, r.host1, "echo y | mkqdisk -c "+witness+" -l lab; sync")
 	r.check(t, r.host1.PowerOff())
+	return config
+}
+
+// TestStoragePulledCord runs a pair with shared LVM, GFS2, a witness and softdog, whose BMCs do not answer.
+func TestStoragePulledCord(t *testing.T) {
+	prereq.Long(t)
+	r := newSANRig(t, 2)
+	config := r.withWitness(t, r.QEMUClusterConf(`<rm><vm name="vm1" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm></rm>`))
 	for _, h := range r.Hosts {
 		r.check(t, h.WriteFile("/etc/libvirt/qemu.conf", "namespaces = []\ncgroup_controllers = []\nuser = \"root\"\n", 0o600))
 		h.SetSwitch(Switch{Mute: true})

@@ -66,6 +66,8 @@ var pool = []kind{
 	{"{stopall N|shutdown ALL}", "up {N|N O|ALL}"},
 	{"backup N", "down {N|N|ALL}; restore N; wait 20000; up {N|ALL}"},
 	{"backup ALL", "down ALL; restore ALL; up ALL"},
+	{"{down|shutdown|cut} N; wait 20000; snapshot VM", "{down|shutdown} O; wait 3000; up N; heal"},
+	{"{cut|ring} N; wait 4000; agent fails power N; hang N MS; wait 15000; snapshot VM", "down O"},
 	{"down N; wipe N", "up N"},
 	{"upgrade N older", "upgrade N"},
 	{"{migrate|migrate|relocate} VM on N at O", ""},
@@ -104,6 +106,10 @@ func NewDefaults(seed uint64) *Schedule {
 	drawn := r.Perm(len(all) + compoundShare)[:2+r.IntN(5)]
 	g, at := generator{r, p.settings, pick(r, p.settings.nodes...)}, between(r, 8000, 15_000)
 	p.add(0, "brief")
+	if r.IntN(2) == 0 {
+		p.add(at, "migrate vm:a on "+nodeName(g.guest))
+		at += 10_000
+	}
 	for range 2 + r.IntN(8) {
 		if i := pick(r, drawn...); i < len(all) {
 			p.addKind(g, all[i], at)
@@ -118,15 +124,16 @@ func NewDefaults(seed uint64) *Schedule {
 
 var choice = regexp.MustCompile(`\{.*?\}`)
 
+// addKind prefers one node and one VM for the whole schedule, so that its faults and requests meet.
 func (p *Schedule) addKind(g generator, k kind, at int64) {
-	r, id := g.r, pick(g.r, g.set.nodes...)
+	r, id := g.r, pick(g.r, g.guest, pick(g.r, g.set.nodes...))
 	var all []string
 	for _, id := range g.set.nodes {
 		all = append(all, nodeName(id))
 	}
 	lasts := between(r, 100, pick[int64](r, 3000, 15_000, 15_000, 60_000, 60_000, 150_000))
 	words := strings.NewReplacer("N", nodeName(id), "O", nodeName(pick(r, g.set.nodes.Without(id)...)), "ALL", strings.Join(all, " "),
-		"VM", g.service(), "MS", fmt.Sprint(lasts))
+		"VM", pick(r, "vm:a", g.service()), "MS", fmt.Sprint(lasts))
 	add := func(at int64, commands string) {
 		commands = choice.ReplaceAllStringFunc(commands, func(c string) string { return pick(r, strings.Split(strings.Trim(c, "{}"), "|")...) })
 		for line := range strings.SplitSeq(words.Replace(commands), "; ") {

@@ -18,6 +18,7 @@ const (
 	i3StopBegun         check = "I3: a sample of a service that runs after the loss of quorum"
 	i3Stopped           check = "I3: a sample of a service that runs past the stop deadline"
 	i5Monotonic         check = "I5: an activation after an acknowledged update"
+	i5Restore           check = "I5: an acknowledged update or maintenance mode when a system disk is replaced"
 	i5OnDisk            check = "I5: a member's cluster.conf at the end"
 	i5UpdateKept        check = "I5: an acknowledged update when the cluster is whole again, and at the end"
 	i6FailureShown      check = "I6: a sample of a service that still runs after a failed stop"
@@ -43,7 +44,8 @@ const (
 	i12Limits           check = "I12: a start, graceful stop or migration"
 	i13Acknowledged     check = "I13: a record that all members have stored"
 	i13Restore          check = "I13: an acknowledged record when a backup is restored"
-	i13Witnessed        check = "I13: a new quorum that lacks a record of which the witness knows"
+	i13Witnessed        check = "I13: a start of a VM whose record has left a trace on the witness"
+	i13Stamp            check = "I13: a new quorum of a pair in which a system disk was replaced"
 	i13Start            check = "I13: a start of a VM that has an acknowledged record"
 	i13Kept             check = "I13: an acknowledged record when its VM is whole again, and at the end"
 	i13Leftover         check = "I13: an outdated copy of a VM at the end"
@@ -106,10 +108,11 @@ type subject struct {
 	unavoidable   bool   // the stop has no alternative
 	hard          bool   // the stop is forced
 	view          *rgmanager.View
-	holder        cluster.NodeID // of a VM record
-	tpm           int            // in that record
-	write         int            // the latest one on the image in that record
-	bound         int64          // the check's deadline, in milliseconds
+	holder        cluster.NodeID  // of a VM record
+	tpm           int             // in that record
+	write         int             // the latest one on the image in that record
+	stored        func(disk) bool // whether a disk has the change
+	bound         int64           // the check's deadline, in milliseconds
 }
 
 // exemptionsFrom indexes the table by check, in the table's order.

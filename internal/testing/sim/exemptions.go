@@ -52,7 +52,7 @@ var exemptions = []exemption{
 			s.doubledByLie(c.service)
 		},
 	}, {
-		name: "manual-start", from: []check{i1Start, i3StopBegun, i13Start, i26Armed, ruleCause},
+		name: "manual-start", from: []check{i1Start, i3StopBegun, i13Start, i13Witnessed, i26Armed, ruleCause},
 		reason:  "An administrator started this copy with virsh, which the cluster cannot prevent.",
 		ends:    "when that copy ends",
 		applies: func(_ *Sim, c subject) bool { return c.run.Manual },
@@ -95,7 +95,7 @@ var exemptions = []exemption{
 		ends:    whenWhole,
 		applies: inQuorumAfter(wipe),
 	}, {
-		name: "forced-quorum", from: afterLostState,
+		name: "forced-quorum", from: append([]check{i13Witnessed}, afterLostState...),
 		reason:  "cman_tool expected lets nodes continue without the changes that they missed.",
 		ends:    whenWhole,
 		applies: inQuorumAfter(forcedQuorum),
@@ -155,6 +155,13 @@ var exemptions = []exemption{
 		reason:  "With two_node, a node that starts alone continues without the updates that it missed.",
 		ends:    whenWhole,
 		applies: until(twoNodeQuorum),
+	}, {
+		name: "update-overwritten", from: []check{i5Restore},
+		reason: "A restored backup overwrote the last copy of the change.",
+		ends:   "when the next change is acknowledged",
+		applies: func(s *Sim, c subject) bool {
+			return !slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && c.stored(h.disk) })
+		},
 	}, {
 		name: "higher-version-on-disk", from: []check{i5OnDisk},
 		reason:  "cmand reports a cluster.conf that is newer than the active one, and does not overwrite it.",
@@ -413,12 +420,12 @@ var exemptions = []exemption{
 			return untraceable && !s.quorumHasAcknowledged(c.host, c.service)
 		},
 	}, {
-		name: "stamp-not-read", from: []check{i13Witnessed},
-		reason: "The witness did not answer or was replaced by a copy, a member has release 0.6, or cman_tool expected has ended the wait.",
+		name: "stamp-not-read", from: []check{i13Stamp},
+		reason: "The witness did not answer or was replaced by a copy, or a member has release 0.6.",
 		ends:   onlyOnce,
 		applies: func(s *Sim, c subject) bool {
 			unread := func(h *host) bool { return s.recent(h.witness.stalledUntil) || h.witness.copied }
-			return slices.ContainsFunc(s.hosts, unread) || c.manager.Protocol() == 13 || s.disturbed(forcedQuorum, "")
+			return slices.ContainsFunc(s.hosts, unread) || c.manager.Protocol() == 13
 		},
 	}, {
 		name: "restored-majority", from: []check{i13Start},
@@ -431,14 +438,16 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "destroyed-by-restore", from: []check{i13Restore},
-		reason:  "A restored backup overwrote the last copy of the record.",
+		reason:  "A restored backup overwrote the last copy of the record. Sim.checkWitnessed still applies.",
 		ends:    "when the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
 	}, {
 		name: "image-name-overwritten", from: []check{i19Restore},
-		reason:  "A restored backup overwrote the last record that named a moved disk.",
-		ends:    "at the guest's next write",
-		applies: func(s *Sim, c subject) bool { return s.recordedWrites()[c.service] < c.write },
+		reason: "A restored backup overwrote the last record that named a moved disk, and no witness shows a lost record.",
+		ends:   "at the guest's next write",
+		applies: func(s *Sim, c subject) bool {
+			return s.recordedWrites()[c.service] < c.write && s.newestStoredTPM(c.service) >= s.witnessed[c.service]
+		},
 	},
 
 	// I20: needless power-offs.

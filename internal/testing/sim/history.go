@@ -48,7 +48,11 @@ func (h *host) restore() {
 			}
 		}
 		h.s.forgetSettings(i11Restore, subject{})
+		h.s.forgetOverwritten()
 		h.s.forgetImages(recorded)
+		for name, write := range recorded {
+			h.s.overwrittenWrites[name] = max(h.s.overwrittenWrites[name], write)
+		}
 		for name, tpm := range h.s.acknowledgedTPM {
 			if h.s.exempt(i13Restore, subject{service: name, tpm: tpm}) {
 				h.s.acknowledgedTPM[name] = h.s.newestStoredTPM(name)
@@ -183,23 +187,39 @@ func (s *Sim) awaitsLostState() bool {
 	waits := func(h *host) bool {
 		return h.proc != nil && h.proc.core.Manager() != nil && h.proc.core.Manager().Stale.ByStamp == epochs.Wait
 	}
-	return slices.ContainsFunc(s.hosts, waits) && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.diskReplaced })
+	return slices.ContainsFunc(s.hosts, waits) && s.anyDiskReplaced()
 }
 
-// checkWitnessed is I13 without the exemptions for restored and wiped disks. It applies to a pair that forms a quorum:
-// some member must have each record that has left a trace on the witness.
-func (s *Sim) checkWitnessed(m *rgmanager.Manager, v rgmanager.View) {
-	for _, name := range sorted(s.witnessed) {
-		has := func(member rgmanager.Member) bool {
-			h := s.host(member.Node)
-			return max(h.storedTPM(name), h.TPM[name]) >= s.witnessed[name]
-		}
-		if m.Conf().Service(name) == nil || slices.ContainsFunc(v.Members, has) {
-			continue
-		}
-		if s.violated(i13Witnessed, subject{manager: m}, true) {
-			s.fail("I13", "a quorum forms without state %d of %s, although the witness has recorded it", s.witnessed[name], name)
-		}
-		delete(s.witnessed, name)
+// checkWitnessed is I13 without the exemptions for restored and wiped disks: a VM starts on each record that has left
+// a trace on the witness.
+func (s *Sim) checkWitnessed(h *host, name string, r *simhost.Run) {
+	known := s.witnessed[name]
+	if known > 0 && s.violated(i13Witnessed, subject{run: r, service: name}, h.TPM[name] < known) {
+		s.fail("I13", "%s starts on node %d with TPM state %d, although the witness has recorded state %d", name, h.ID, h.TPM[name], known)
+	}
+	s.witnessed[name] = min(known, h.TPM[name])
+}
+
+// noteUnreadStamp forgets the witnessed records that are lost if a quorum forms without the stamp.
+func (s *Sim) noteUnreadStamp(m *rgmanager.Manager) {
+	if s.set.hasWitness() && s.anyDiskReplaced() && s.exempt(i13Stamp, subject{manager: m}) {
+		clear(s.witnessed)
+		s.forgetImages(s.overwrittenWrites)
+		clear(s.overwrittenWrites)
+	}
+}
+
+func (s *Sim) anyDiskReplaced() bool {
+	return slices.ContainsFunc(s.hosts, func(h *host) bool { return h.diskReplaced })
+}
+
+// forgetOverwritten forgets what a replaced disk has destroyed before a witness knew of it.
+func (s *Sim) forgetOverwritten() {
+	s.unwitnessed = slices.DeleteFunc(s.unwitnessed, func(a acknowledgement) bool { return s.newestStoredTPM(a.service) < a.tpm })
+	maps.DeleteFunc(s.pushed, func(version int, _ string) bool {
+		return s.exempt(i5Restore, subject{stored: func(d disk) bool { return versionOf(d.conf) >= version }})
+	})
+	if s.maintenance.confirmed && s.exempt(i5Restore, subject{stored: func(d disk) bool { return d.intent.Maintenance.On }}) {
+		s.maintenance.confirmed = false
 	}
 }

@@ -165,6 +165,7 @@ func (h *host) wipe(conf string) {
 	clear(h.disk.vmRecords)
 	h.diskReplaced = true
 	h.witness.paired = ""
+	h.s.forgetOverwritten()
 }
 
 // newWorld is what runs on the hosts, with all that it tells the checks.
@@ -178,6 +179,7 @@ func (s *Sim) newWorld() *simhost.World {
 	w.Begins = func(h *simhost.Host, name string, r *simhost.Run) {
 		s.trace(h.ID, "machine %s runs", vmOf(name))
 		s.checkImageAtStart(s.host(h.ID), name, r)
+		s.checkWitnessed(s.host(h.ID), name, r)
 		s.checkRecordAtStart(s.host(h.ID), name, r)
 		s.lastRan[name] = s.host(h.ID)
 		s.vmStarted(s.host(h.ID), name, r)
