@@ -70,9 +70,9 @@ func (a *auditor) expireAsTest(ctx context.Context, c *conf.Config, victim conf.
 	if _, refusal = ask(promised + expiryOverrun); refusal != "" {
 		return "", "", errors.New(refusal)
 	}
-	alive, silent, unanswered := lifetime(ctx, promised+expiryOverrun, func() (answered, expiring bool) {
+	alive, silent, unanswered := lifetime(ctx, promised+expiryOverrun, func() (answered bool, unfed time.Duration) {
 		now, lost := ask(0)
-		return lost == "", now.Expiring
+		return lost == "", now.Unfed
 	})
 	took := fmt.Sprintf("%.1f s after its last keepalive; the cluster allows %.1f s", alive.Seconds(), promised.Seconds())
 	switch {
@@ -86,13 +86,14 @@ func (a *auditor) expireAsTest(ctx context.Context, c *conf.Config, victim conf.
 	return fmt.Sprintf("The driver %q reset %s %s.", device.Driver, victim.Name, took), "", nil
 }
 
-// lifetime asks the victim at short intervals, for at most `limit`. It returns when it sent the last question that the
-// victim answered during its test, and when it sent the next one. No question waits for an earlier one, because an
+// lifetime asks the victim at short intervals, for at most `limit`. It returns how long after its last keepalive the victim
+// answered last, and when its next answer was due. No question waits for an earlier one, because an
 // idle corosync can hold a single message for a fifth of the token timeout.
-func lifetime(ctx context.Context, limit time.Duration, ask func() (answered, expiring bool)) (alive, silent time.Duration, unanswered bool) {
+func lifetime(ctx context.Context, limit time.Duration, ask func() (answered bool, unfed time.Duration)) (alive, silent time.Duration, unanswered bool) {
 	type probe struct {
-		sent               time.Duration
-		answered, expiring bool
+		sent     time.Duration
+		unfed    time.Duration
+		answered bool
 	}
 	var probes []*probe
 	var over atomic.Bool
@@ -101,15 +102,15 @@ func lifetime(ctx context.Context, limit time.Duration, ask func() (answered, ex
 		p := &probe{sent: time.Since(began)}
 		probes = append(probes, p)
 		wg.Go(func() {
-			if p.answered, p.expiring = ask(); !p.expiring {
+			if p.answered, p.unfed = ask(); p.unfed == 0 {
 				over.Store(true)
 			}
 		})
 	}
 	wg.Wait()
 	for _, p := range slices.Backward(probes) {
-		if p.expiring {
-			return p.sent, silent, unanswered
+		if p.unfed > 0 {
+			return p.unfed, p.unfed + silent - p.sent, unanswered
 		}
 		silent, unanswered = p.sent, !p.answered
 	}

@@ -49,6 +49,17 @@ func (r Roster) Of(id cluster.NodeID) Holding {
 // Has reports whether a node is on the roster.
 func (r Roster) Has(id cluster.NodeID) bool { return r.Of(id) != Unlisted }
 
+// Rejoining returns a roster on which a node has yet to receive the state.
+func (r Roster) Rejoining(id cluster.NodeID) Roster {
+	r.Entries = slices.Clone(r.Entries)
+	for i, e := range r.Entries {
+		if e.Node == id {
+			r.Entries[i].Holding = Joining
+		}
+	}
+	return r
+}
+
 // HasComplete reports whether any node has stored all of the state.
 func (r Roster) HasComplete() bool {
 	return slices.ContainsFunc(r.Entries, func(e Entry) bool { return e.Holding == Complete })

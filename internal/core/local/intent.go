@@ -137,6 +137,9 @@ func (c *Core) syncIntent() {
 	if !c.InStep() || !m.Quorate || store.writing {
 		return
 	}
+	if m.Restored(c.local) && c.persisting > 0 {
+		return // a new serial beside the old roster would hide the restore
+	}
 	next := rgmanager.IntentStored{Node: c.local, Incarnation: m.Incarnation(c.local), Revision: m.RevisionToStore()}
 	retry := !store.retryAt.IsZero() && !c.now.Before(store.retryAt)
 	if next == store.latest && !retry && !c.nodeStatesChanged() {

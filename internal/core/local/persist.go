@@ -57,4 +57,7 @@ func (c *Core) persisted(end rgmanager.Done) {
 	}
 	c.persisting--
 	c.releaseDeferred()
+	if m := c.replica.Manager(); m != nil && m.Restored(c.local) {
+		c.syncIntent()
+	}
 }

@@ -123,6 +123,7 @@ func (r *Replica) hello() *hello {
 	spoken := r.self.versions()
 	h := &hello{Key: r.change.key, RunID: r.self.RunID, Member: r.self.Member, Oldest: spoken.Oldest, Newest: spoken.Newest,
 		Chain: slices.Clone(r.digest[:]), Applied: r.applied, Quorate: r.change.quorate, Unclean: r.self.Unclean, Epochs: r.epochs, Expected: r.self.Expected, ConfigActive: r.self.ConfigActive}
+	h.Member.Serial = r.self.Intent.Revision.Serial
 	if r.manager != nil {
 		h.LastOp = r.manager.LastOp
 	}

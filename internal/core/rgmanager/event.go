@@ -290,6 +290,8 @@ type Member struct {
 	// Watchdog is the timeout of the node's armed watchdog in milliseconds: the time from the last feeding
 	// to the reset of the host. It is 0 if no watchdog is armed.
 	Watchdog int64
+	// Serial is that of the Intent which the node has brought along.
+	Serial Time `json:",omitempty" since:"14"`
 }
 
 func (View) kind() string            { return "membership" }

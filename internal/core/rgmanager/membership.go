@@ -48,6 +48,7 @@ func (m *Manager) membership(ev View) {
 		return
 	case !wasQuorate:
 		superseded := m.mayBeSuperseded(ev.Latest)
+		m.markRestored()
 		m.Tracker.Form(m.quorumView(), ev.Latest)
 		m.form(superseded)
 		m.timeAbsences(m.nodeIDs())
@@ -156,6 +157,9 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	m.forgetManualFence(id)
 	m.leavePowerAlone(id)
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
+	if m.protocol >= featureReadStamp {
+		n.Brought, n.Restored = member.Serial, false
+	}
 	n.rejoin(member)
 	n.Shared.Evicted, n.Restarting = false, false
 	n.DeviceUnreported = m.conf.Device().Kind != ""

@@ -28,5 +28,8 @@ func (m *Manager) speak(protocol int) {
 	}
 	if m.protocol < featureReadStamp {
 		m.Stale.ByStamp, m.Stale.Unreadable = epoch.Current, false
+		for _, n := range m.allNodes {
+			n.Brought, n.Restored = 0, false
+		}
 	}
 }

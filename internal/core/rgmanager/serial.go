@@ -1,5 +1,10 @@
 package rgmanager
 
+import (
+	"fangnetz/internal/core/epoch"
+	"fangnetz/internal/model/cluster"
+)
+
 // A change that all nodes store begins no epoch, so the epochs cannot reveal a node that is later restored from a
 // disk image. The quorum disk therefore also holds the Revision.Serial that the nodes have stored with their Intent.
 // A change of a VM record raises that serial too. It leaves state.Revision alone, so that no reply waits for the
@@ -23,3 +28,17 @@ func (m *Manager) raiseSerial(serial Time) {
 		m.RaisedSerial = max(m.RaisedSerial, serial)
 	}
 }
+
+// markRestored finds the members of a forming quorum that have lost what the stamp says they had stored. They are
+// no source of state until they have received it again, so they do not continue if the others fail first.
+func (m *Manager) markRestored() {
+	for id, n := range m.allNodes {
+		behind := max(n.Brought, n.Stored.Serial) < m.Stale.DiskSerial
+		if n.isMember() && behind && m.Roster.Of(id) == epoch.Complete && m.protocol >= featureReadStamp {
+			n.Restored, m.Roster = true, m.Roster.Rejoining(id)
+		}
+	}
+}
+
+// Restored reports whether a member was behind the stamp when it formed its quorum.
+func (m *Manager) Restored(id cluster.NodeID) bool { return m.node(id).Restored }

@@ -140,6 +140,9 @@ type node struct {
 	Drained bool `json:",omitempty"`
 	// Stored is the version of the persistent settings (Intent) that the node's current cmand has written to disk.
 	Stored Revision `json:",omitzero"`
+	// Brought is the Member.Serial with which the node has joined. Restored is set if the stamp was ahead of that.
+	Brought  Time `json:",omitempty" since:"14"`
+	Restored bool `json:",omitempty" since:"14"`
 	// Drain holds the drain or undrain requests for the node that have not been answered yet.
 	Drain *drain `json:",omitempty"`
 

@@ -19,6 +19,7 @@ type device struct {
 	asked    time.Duration // requested timeout
 	until    atomic.Int64  // monotonic time after which no keepalive is written
 	withheld time.Duration // nor before this time, for a test; it changes only while no pet goroutine runs
+	testedAt time.Duration // when that test began
 	stop     chan struct{} // closed to stop the pet goroutine
 	stopped  chan struct{} // closed when the pet goroutine has returned
 }

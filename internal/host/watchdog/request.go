@@ -135,7 +135,8 @@ func (p *process) expire(withhold time.Duration) {
 		if d.mayPet() {
 			_ = d.keepalive() // without it, the reset only comes earlier
 		}
-		d.withheld = monotonic() + withhold
+		d.testedAt = monotonic()
+		d.withheld = d.testedAt + withhold
 		d.beginPetting(p.devices.warn)
 	}
 }
@@ -146,7 +147,9 @@ func (p *process) describe() *answer {
 	armed := Armed{Problem: p.noted, Verifies: true, Services: true, Leases: true, Lockspaces: p.watchesLocks()}
 	if d := p.device.Load(); d != nil {
 		armed.Device, armed.Driver, armed.DeviceTimeout, armed.Pretimeout = true, d.identity, d.timeout, d.pretimeout
-		armed.Expiring = monotonic() < d.withheld
+		if now := monotonic(); now < d.withheld {
+			armed.Unfed = max(1, now-d.testedAt)
+		}
 	}
 	return &answer{Version: protocol, Armed: &armed}
 }

@@ -54,8 +54,8 @@ type Armed struct {
 	// Driver is the name that the driver reports, and Pretimeout one that it does not give up.
 	Driver     string        `json:"driver,omitempty"`
 	Pretimeout time.Duration `json:"pretimeout,omitempty"`
-	// Expiring is set while Expire withholds the keepalives.
-	Expiring bool `json:"expiring,omitempty"`
+	// Unfed is the time since the last keepalive while Expire withholds them, and otherwise 0.
+	Unfed time.Duration `json:"unfed,omitempty"`
 	// Verifies reports whether the process asks the driver what it will do. A process of release 0.6 does not.
 	Verifies bool `json:"verifies,omitempty"`
 	// DeviceTimeout is the timeout that the driver applied, or 0 without a device.

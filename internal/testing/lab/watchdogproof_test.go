@@ -16,6 +16,7 @@ func TestWatchdogDrivers(t *testing.T) {
 	for h, module := range map[*Host]string{r.host1: "i6300esb", r.host2: "softdog nowayout=1"} {
 		r.check(t, h.WriteFile(confFile, config, 0o640))
 		r.check(t, h.WriteFile("/etc/rc.local", "modprobe "+module+"; /etc/rc.boot libvirtd cmand", 0o644))
+		h.SetSwitch(Switch{Mute: true}) // only the watchdog can reset the host
 		r.check(t, h.PowerOn(t.Context()))
 	}
 	whole := func(t *testing.T) {

@@ -34,89 +34,94 @@ func defaultSettings(nodes, vms int) settings {
 // "wait 5000" a random pause of at most that many milliseconds.
 type kind struct{ begin, repair string }
 
-// pool lists the faults and requests. A pair adds witnessPool. The compound ones of happening.go are drawn too.
-var pool = []kind{
-	{"down N", "up N"},
-	{"down N after {1|2|3|5|8|13|21}", "up N"},
-	{"down ALL", "up {N|ALL}"},
-	{"agent {fails|hangs} power N; down N", "agent works N; up N"},
-	{"agent fails power N; gone N", ""},
-	{"killed N {|after 2|after 5|after 13}", "up N"},
-	{"bounce {N|N|ALL} MS", ""},
-	{"{stall|hang} N MS", ""},
-	{"{mute|stuck} N MS", ""},
-	{"{ring|lose} N", ""},
-	{"{cut|cut|firewall} N", "heal"},
-	{"agent fails power {N|ALL}; cut N", "heal; agent works ALL"},
-	{"part N O", "heal"},
-	{"agent {fails|anyway|late|hangs|from1|lies|wrong} power N", "agent works N"},
-	{"agent {lies|fails} power N; {stall|mute|hang} N MS; wait 1000; cut N", "heal; agent works N"},
-	{"fails {start|stop|stop|migrate} VM {N|ALL} {cleanly|anyway|lost}", "works start VM ALL; works stop VM ALL; works migrate VM ALL"},
-	{"fails store N cleanly", "works store N"},
-	{"disk N full", "disk N works"},
-	{"slow N {200|3000|20000}", "slow N 0"},
-	{"break {io|storage|uplink} {N|ALL}", "repair io ALL; repair storage ALL; repair uplink ALL"},
-	{"break {probe|slow-probe} N", "repair probe N; repair slow-probe N"},
-	{"clock N {-7200|-60|3|60|7200}", ""},
-	{"{crash|poweroff} VM", ""},
-	{"guest VM {idle|reports}", ""},
-	{"snapshot VM", ""},
-	{"{leave|shutdown} N", "up N"},
-	{"leave N", "up N; wait 5000; leave N"},
-	{"{stopall N|shutdown ALL}", "up {N|N O|ALL}"},
-	{"backup N", "down {N|N|ALL}; restore N; wait 20000; up {N|ALL}"},
-	{"backup ALL", "down ALL; restore ALL; up ALL"},
-	{"{down|shutdown|cut} N; wait 20000; snapshot VM", "{down|shutdown} O; wait 3000; up N; heal"},
-	{"{cut|ring} N; wait 4000; agent fails power N; hang N MS; wait 15000; snapshot VM", "down O"},
-	{"down N; wipe N", "up N"},
-	{"upgrade N older", "upgrade N"},
-	{"{migrate|migrate|relocate} VM on N at O", ""},
-	{"{restart|reset|force-off} VM at N", "enable VM at O"},
-	{"{disable|disable|stop} VM at N", "enable VM at O"},
-	{"freeze VM at N", "unfreeze VM at O"},
-	{"pause VM at N", "resume VM at O"},
-	{"drain at N", "undrain at N"},
-	{"lock at N", "unlock at O"},
-	{"maintenance-on at N", "maintenance-off at O"},
-	{"update at N {|VM|vm:a vm:b}", "update at O vm:a vm:b vm:c"},
-	{"{fence_node|acknowledge} N at O", "up N"},
-	{"reboot {all|N} at O", ""},
-	{"{hold|job} VM MS", ""},
-	{"move-disk VM {copying|switching|storing} {nothing|nothing|down|cut|killed|abort|crash|peer-killed} {0|50|200}", ""},
-	{"{virsh-start|virsh-start|running|moved} VM N", ""},
-}
-
-var witnessPool = []kind{
-	{"witness stalls {N|ALL} MS", ""},
-	{"witness stalls ALL MS; break io ALL", "repair io ALL"},
-	{"witness unplugged N; cut N", "heal"},
-	{"witness copied {N|ALL}", ""},
-}
+// The pool of all faults and requests has two parts. Most bugs need a rare state and an event that meets it, so each
+// schedule draws from both.
+var (
+	states = []kind{
+		{"{mute|stuck} N MS", ""},
+		{"agent {fails|anyway|late|hangs|from1|lies|wrong} power N", "agent works N"},
+		{"fails {start|stop|stop|migrate} VM {N|ALL} {cleanly|anyway|lost}", "works start VM ALL; works stop VM ALL; works migrate VM ALL"},
+		{"fails store N cleanly", "works store N"},
+		{"disk N full", "disk N works"},
+		{"slow N {200|3000|20000}", "slow N 0"},
+		{"break {io|storage|uplink} {N|ALL}", "repair io ALL; repair storage ALL; repair uplink ALL"},
+		{"break {probe|slow-probe} N", "repair probe N; repair slow-probe N"},
+		{"clock N {-7200|-60|3|60|7200}", ""},
+		{"guest VM {idle|reports}", ""},
+		{"backup N", "down {N|N|ALL}; restore N; wait 20000; up {N|ALL}"},
+		{"backup ALL", "down ALL; restore ALL; up ALL"},
+		{"upgrade N older", "upgrade N"},
+		{"freeze VM at N", "unfreeze VM at O"},
+		{"pause VM at N", "resume VM at O"},
+		{"drain at N", "undrain at N"},
+		{"lock at N", "unlock at O"},
+		{"maintenance-on at N", "maintenance-off at O"},
+		{"{hold|job} VM MS", ""},
+		{"{virsh-start|virsh-start|running|moved} VM N", ""},
+		{"witness stalls {N|ALL} MS", ""},
+		{"witness copied {N|ALL}", ""},
+	}
+	incidents = []kind{
+		{"down N", "up N"},
+		{"down N after {1|2|3|5|8|13|21}", "up N"},
+		{"down ALL", "up {N|ALL}"},
+		{"agent {fails|hangs} power N; down N", "agent works N; up N"},
+		{"agent fails power N; gone N", ""},
+		{"killed N {|after 2|after 5|after 13}", "up N"},
+		{"bounce {N|N|ALL} MS", ""},
+		{"{stall|hang} N MS", ""},
+		{"{ring|lose} N", ""},
+		{"{cut|cut|firewall} N", "heal"},
+		{"agent fails power {N|ALL}; cut N", "heal; agent works ALL"},
+		{"part N O", "heal"},
+		{"cut N; wait 8000; {leave|shutdown|killed} N", "up N; heal"},
+		{"agent {lies|fails} power N; {stall|mute|hang} N MS; wait 1000; cut N", "heal; agent works N"},
+		{"{crash|poweroff} VM", ""},
+		{"snapshot VM", ""},
+		{"{leave|shutdown} N", "up N"},
+		{"leave N", "up N; wait 5000; leave N"},
+		{"{stopall N|shutdown ALL}", "up {N|N O|ALL}"},
+		{"{down|shutdown|cut} N; wait 20000; snapshot VM", "{down|shutdown} O; wait 3000; up N; heal"},
+		{"{cut|ring} N; wait 4000; agent fails power N; hang N MS; wait 15000; snapshot VM", "down O"},
+		{"down N; wipe N", "up N"},
+		{"{migrate|migrate|relocate} VM on N at O", ""},
+		{"{restart|reset|force-off} VM at N", "enable VM at O"},
+		{"{disable|disable|stop} VM at N", "enable VM at O"},
+		{"update at N {|VM|vm:a vm:b}", "update at O vm:a vm:b vm:c"},
+		{"{fence_node|acknowledge} N at O", "up N"},
+		{"reboot {all|N} at O", ""},
+		{"move-disk VM {copying|switching|storing} {nothing|nothing|down|cut|killed|abort|crash|peer-killed} {0|50|200}", ""},
+		{"witness stalls ALL MS; break io ALL", "repair io ALL"},
+		{"witness unplugged N; cut N", "heal"},
+	}
+)
 
 // NewDefaults makes a schedule for the file of ccs --setup. It draws a few kinds of faults and requests, so that
 // these meet each other often. A fault may last until the end.
 func NewDefaults(seed uint64) *Schedule {
 	r := rand.New(rand.NewPCG(seed, 26<<32))
-	p := &Schedule{Seed: seed, settings: defaultSettings(2+r.IntN(2), 1+r.IntN(3))}
-	all := pool
-	if p.settings.hasWitness() {
-		all = slices.Concat(pool, witnessPool)
+	p := &Schedule{Seed: seed, settings: defaultSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3))}
+	draw := func(from []kind, n int) []kind {
+		from = slices.DeleteFunc(slices.Clone(from), func(k kind) bool { return strings.HasPrefix(k.begin, "witness") && !p.settings.hasWitness() })
+		r.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
+		return from[:n]
 	}
-	const compoundShare = 4
-	drawn := r.Perm(len(all) + compoundShare)[:2+r.IntN(5)]
 	g, at := generator{r, p.settings, pick(r, p.settings.nodes...)}, between(r, 8000, 15_000)
 	p.add(0, "brief")
-	if r.IntN(2) == 0 {
+	if r.IntN(4) > 0 {
 		p.add(at, "migrate vm:a on "+nodeName(g.guest))
 		at += 10_000
 	}
-	for range 2 + r.IntN(8) {
-		if i := pick(r, drawn...); i < len(all) {
-			p.addKind(g, all[i], at)
+	drawn := draw(incidents, 2+r.IntN(3))
+	for _, k := range draw(states, 1+r.IntN(4)) {
+		p.addKind(g, k, at+between(r, 0, pick[int64](r, 3000, 3000, 30_000)), pick[int64](r, 60_000, 150_000))
+	}
+	for range 2 + r.IntN(6) {
+		if at += between(r, 0, pick[int64](r, 200, 3000, 12_000, 12_000, 40_000)); r.IntN(12) == 0 {
+			p.addLines(late(g.next(), at)) // the compound faults of happening.go
 		} else {
-			p.addLines(late(g.next(), at))
+			p.addKind(g, pick(r, drawn...), at, pick[int64](r, 3000, 15_000, 30_000, 60_000, 150_000))
 		}
-		at += between(r, 0, pick[int64](r, 200, 3000, 12_000, 40_000))
 	}
 	p.add(at+pick[int64](r, 0, 0, 0, 20_000, 20_000, 60_000, 130_000, 450_000), "heal")
 	return p
@@ -125,20 +130,20 @@ func NewDefaults(seed uint64) *Schedule {
 var choice = regexp.MustCompile(`\{.*?\}`)
 
 // addKind prefers one node and one VM for the whole schedule, so that its faults and requests meet.
-func (p *Schedule) addKind(g generator, k kind, at int64) {
+func (p *Schedule) addKind(g generator, k kind, at, longest int64) {
 	r, id := g.r, pick(g.r, g.guest, pick(g.r, g.set.nodes...))
 	var all []string
 	for _, id := range g.set.nodes {
 		all = append(all, nodeName(id))
 	}
-	lasts := between(r, 100, pick[int64](r, 3000, 15_000, 15_000, 60_000, 60_000, 150_000))
+	lasts := between(r, 100, longest)
 	words := strings.NewReplacer("N", nodeName(id), "O", nodeName(pick(r, g.set.nodes.Without(id)...)), "ALL", strings.Join(all, " "),
 		"VM", pick(r, "vm:a", g.service()), "MS", fmt.Sprint(lasts))
 	add := func(at int64, commands string) {
 		commands = choice.ReplaceAllStringFunc(commands, func(c string) string { return pick(r, strings.Split(strings.Trim(c, "{}"), "|")...) })
 		for line := range strings.SplitSeq(words.Replace(commands), "; ") {
-			if longest, err := strconv.ParseInt(strings.TrimPrefix(line, "wait "), 10, 64); err == nil {
-				at += between(r, 0, longest)
+			if pause, err := strconv.ParseInt(strings.TrimPrefix(line, "wait "), 10, 64); err == nil {
+				at += between(r, 0, pause)
 			} else {
 				p.add(at, line)
 			}

@@ -18,7 +18,7 @@ const (
 	i3StopBegun         check = "I3: a sample of a service that runs after the loss of quorum"
 	i3Stopped           check = "I3: a sample of a service that runs past the stop deadline"
 	i5Monotonic         check = "I5: an activation after an acknowledged update"
-	i5Restore           check = "I5: an acknowledged update or maintenance mode when a system disk is replaced"
+	i5Restore           check = "I5: an acknowledged update, unfreeze, unlock or maintenance mode when a system disk is replaced"
 	i5OnDisk            check = "I5: a member's cluster.conf at the end"
 	i5UpdateKept        check = "I5: an acknowledged update when the cluster is whole again, and at the end"
 	i6FailureShown      check = "I6: a sample of a service that still runs after a failed stop"

@@ -52,6 +52,11 @@ var exemptions = []exemption{
 			s.doubledByLie(c.service)
 		},
 	}, {
+		name: "believed-off", from: []check{i26Armed},
+		reason:  "After an undetectable lie, the cluster takes the node to be off, so that maintenance mode has ended there.",
+		ends:    "when that node loses power or leaves maintenance mode",
+		applies: func(_ *Sim, c subject) bool { return c.host.disarmed && c.host.undetectablyAlive() },
+	}, {
 		name: "manual-start", from: []check{i1Start, i3StopBegun, i13Start, i13Witnessed, i26Armed, ruleCause},
 		reason:  "An administrator started this copy with virsh, which the cluster cannot prevent.",
 		ends:    "when that copy ends",

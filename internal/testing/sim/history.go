@@ -9,7 +9,9 @@ import (
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
 	epochs "fangnetz/internal/core/epoch"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/vmrecord"
 )
 
@@ -108,11 +110,25 @@ const stampDelay = 2 * time.Second
 
 // noteWitnessed notes which records must have left a trace in a heartbeat that the host has written.
 func (h *host) noteWitnessed(began time.Duration) {
+	storesLate := func(o *host) bool {
+		writes := func(t *op) bool {
+			_, is := t.task.Action.(local.StoreIntent)
+			return is && h.s.now-t.began > stampDelay.Milliseconds()/2
+		}
+		return o.proc != nil && (slices.ContainsFunc(o.proc.tasks, writes) || o.How("store", "") != simhost.Works)
+	}
+	if slices.ContainsFunc(h.s.hosts, storesLate) { // the stamp has only what all members have stored
+		for i := range h.s.unwitnessed {
+			h.s.unwitnessed[i].at = h.s.uptime()
+		}
+	}
 	if h.proc == nil || !h.proc.hasQuorum() {
 		return
 	}
 	for s := h.s; len(s.unwitnessed) > 0 && s.unwitnessed[0].at+stampDelay <= began; s.unwitnessed = s.unwitnessed[1:] {
-		s.witnessed[s.unwitnessed[0].service] = s.unwitnessed[0].tpm
+		if a := s.unwitnessed[0]; !h.diskReplaced || h.storedTPM(a.service) >= a.tpm {
+			s.witnessed[a.service] = a.tpm
+		}
 	}
 }
 
@@ -219,6 +235,15 @@ func (s *Sim) forgetOverwritten() {
 	maps.DeleteFunc(s.pushed, func(version int, _ string) bool {
 		return s.exempt(i5Restore, subject{stored: func(d disk) bool { return versionOf(d.conf) >= version }})
 	})
+	for _, w := range s.requests.ordered {
+		lifted := map[cluster.Verb]func(disk) bool{
+			cluster.Freeze: func(d disk) bool { return !d.intent.Services[w.service].Frozen },
+			cluster.Lock:   func(d disk) bool { return !d.intent.Locked },
+		}[w.verb]
+		if w.superseded && lifted != nil && s.exempt(i5Restore, subject{stored: lifted}) {
+			w.forgotten, w.superseded = true, false
+		}
+	}
 	if s.maintenance.confirmed && s.exempt(i5Restore, subject{stored: func(d disk) bool { return d.intent.Maintenance.On }}) {
 		s.maintenance.confirmed = false
 	}
