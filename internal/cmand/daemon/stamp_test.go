@@ -75,12 +75,21 @@ func withDiskPair(t *testing.T, stamp cluster.EpochStamp, test func(*testing.T, 
 			o.Device = func(context.Context) *cluster.QuorumDevice {
 				return &cluster.QuorumDevice{Votes: 1, Running: true, Voting: true}
 			}
-			c.stateDirs[id] = o.StateDir
+			c.stateDirs[id], o.Quorum = o.StateDir, &ballot{expected: 3, total: 3}
 		}
 		c.World.Define("a", 1)
 		c.Write(strings.Replace(config(2, 1, `<vm name="a"/>`), "<rm>", `<quorumd label="q"/><rm>`, 1), 1, 2)
 		c.Start(1, 2)
 		c.Pass(time.Minute)
+		if stamp.Epoch != 0 { // the nodes look reinstalled, so they wait for an administrator
+			if on, _ := c.World.Running("a"); len(on) > 0 {
+				t.Fatalf("the VM runs on %v, although the stamp is ahead of both nodes", on)
+			}
+			if err := c.Node(1).SetExpected(t.Context(), 1); err != nil {
+				t.Fatal(err)
+			}
+			c.Pass(time.Minute)
+		}
 		runs(t, c.Cluster, "a", 1)
 		test(t, c)
 	})

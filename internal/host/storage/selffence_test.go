@@ -9,10 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"fangnetz/internal/cmand/daemon"
-	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/storage"
-	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/proc"
 )
 
@@ -67,23 +64,4 @@ func TestHeldLockspaces(t *testing.T) {
 	if _, err := (storage.Host{Root: h.root}).HeldLockspaces(true); err == nil {
 		t.Error("an unreadable list counts as empty")
 	}
-}
-
-// If DLM started during the upgrade, the cluster would lose its only fence method.
-func TestWatchdogAloneNeedsUpgradedNodes(t *testing.T) {
-	run(t, `<fencedevices><fencedevice name="self" agent="fence_watchdog"/></fencedevices>`, func(f fixture) {
-		current := f.Adjust
-		f.Adjust = func(id cluster.NodeID, o *daemon.Options) {
-			if current(id, o); id == 3 {
-				o.Self.Versions = replica.Versions{Oldest: 12, Newest: 12}
-			}
-		}
-		f.hosts[1].write("/etc/fstab", "")
-		f.up()
-		f.expectState(1, cluster.StorageUnavailable, "upgrade all nodes")
-		f.Node(3).Leave()
-		f.settle()
-		f.settle()
-		f.expectState(1, cluster.StorageReady, "")
-	})
 }

@@ -360,6 +360,15 @@ var exemptions = []exemption{
 		ends:    "when the cluster has stopped",
 		applies: func(_ *Sim, c subject) bool { return c.operation == "stop" && c.process.core.Manager().Stopping },
 	}, {
+		name: "leaves-armed", from: []check{i11Operation},
+		reason: "No quorum could store that a leaving node disarms, or a member has release 0.6. The watchdog would kill the frozen service.",
+		ends:   "when that cmand has ended",
+		applies: func(_ *Sim, c subject) bool {
+			core, m := c.process.core, c.process.core.Manager()
+			unstored := !m.Quorate || m.Protocol() == 13 || m.Nodes[c.process.h.ID].WatchdogChanged.Serial != 0
+			return c.operation == "stop" && core.Leaving() && !core.MayDisarm() && unstored
+		},
+	}, {
 		name: "host-shuts-down", from: []check{i11Operation},
 		reason:  "A host that shuts down would otherwise kill its frozen guests.",
 		ends:    "when the host is off",
