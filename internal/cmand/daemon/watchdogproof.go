@@ -42,6 +42,7 @@ func (a *auditor) expireHere(ctx context.Context, q expiryQuestion) (watchdog.Ar
 		test, end := context.WithTimeout(context.Background(), q.For)
 		defer end()
 		a.cancelAtStart(test, func(error) { _, _ = a.host.ExpireWatchdog(test, 0) }) // it is repeated, should it fail
+		a.log.Info("the test of the watchdog has ended without a reset")
 	}()
 	return armed, err
 }

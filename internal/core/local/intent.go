@@ -81,7 +81,7 @@ func changesIntent(ev rgmanager.Event) bool {
 	}
 	r, _ := ev.(rgmanager.Request)
 	switch r.Verb {
-	case cluster.Enable, cluster.Disable, cluster.Freeze, cluster.Unfreeze, cluster.Drain, cluster.Undrain, cluster.Lock, cluster.Unlock:
+	case cluster.Enable, cluster.Disable, cluster.ForceOff, cluster.Freeze, cluster.Unfreeze, cluster.Drain, cluster.Undrain, cluster.Lock, cluster.Unlock:
 		return true
 	}
 	return false

@@ -16,6 +16,8 @@ const (
 	featureDisarm     = 14 // a node that leaves services behind first has a quorum store that it has no watchdog
 	featureReadStamp  = 14 // every new quorum reads the stamp, also one of all nodes
 	featureMiswired   = 14 // a fence method that is known not to end its node is skipped
+
+	featureQuietMaintenance = 14 // a failed migration starts no VM in maintenance mode
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.

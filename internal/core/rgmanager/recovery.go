@@ -92,6 +92,9 @@ func (m *Manager) recover(s *service) {
 		m.note(j.Origin, "warning", "Not initiating failover of %s: Resource groups locked!", s.name)
 		m.transition(s, cluster.Stopped)
 		m.finish(s, cluster.TryAgain)
+	case m.inMaintenance() && m.protocol >= featureQuietMaintenance: // a migration has found the VM stopped
+		m.transition(s, cluster.Stopped)
+		m.finish(s, cluster.TryAgain)
 	case !m.dependencyMet(s):
 		m.note(j.Origin, "info", "Dependency for %s missing during recovery; marking as stopped", s.name)
 		m.transition(s, cluster.Stopped)

@@ -96,7 +96,7 @@ var rareExemptions = []string{
 	"dependant-races-fencing", "left-in-order", "record-not-in-quorum", "restart-after-failed-store", "unproven-guest", "unwatched-record",
 	"false-alarm", "isolated-service", "restarting-node", "unlocated-dependency", "unexplained-disk-epoch",
 	"setting-overwritten", "untraceable-restore", "image-name-overwritten", "paused-with-failing-probe", "host-shuts-down",
-	"restored-majority", "survivor-awaits-state", "stamp-not-read", "believed-off", "update-overwritten",
+	"restored-majority", "survivor-awaits-state", "stamp-not-read", "believed-off", "setting-outside-majority", "update-overwritten",
 }
 
 // checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests

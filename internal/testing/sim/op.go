@@ -163,7 +163,7 @@ func (o *op) effect() {
 		return
 	}
 	h, s := o.p.h, o.p.h.s
-	if f, ok := o.task.Action.(rgmanager.Fence); ok && s.host(f.Victim).how(s.device(f)) == "hangs" {
+	if f, ok := o.task.Action.(rgmanager.Fence); ok && s.host(f.Victim).how(s.device(f)) == "hangs" && !s.faultsOff {
 		s.after(5000, o.effect)
 		return
 	}

@@ -81,6 +81,8 @@ func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence)
 		return cluster.ErrFabricFenced
 	case device == "fabric" && !h.registered: // only a host that is registered can take another's registration
 		return errSilent
+	case how == "hangs" && victim.gone: // the agent times out
+		return errSilent
 	case how == "late":
 		h.s.after(between(h.rng, 1000, 15000), func() { act(victim) })
 		return errSilent
