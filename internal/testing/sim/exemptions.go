@@ -350,16 +350,10 @@ var exemptions = []exemption{
 			return !c.manager.Conf().RememberState
 		},
 	}, {
-		name: "setting-outside-majority", from: []check{i11NewQuorum},
-		reason: "As with restored-majority: a restored node completes a majority of nodes that lack the newest settings.",
-		ends:   atNextSetting,
-		applies: func(s *Sim, c subject) bool {
-			restored := func(h *host) bool { return isMember(c.manager, h.ID) && h.diskReplaced && h.backup != nil }
-			hasNewer := func(h *host) bool {
-				return !isMember(c.manager, h.ID) && h.disk.intent.Revision.Compare(c.view.Intent.Revision) > 0
-			}
-			return !c.manager.Conf().DisjointQuorums() && slices.ContainsFunc(s.hosts, restored) && slices.ContainsFunc(s.hosts, hasNewer)
-		},
+		name: "setting-outside-majority", from: []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i26Armed, ruleMaintenance},
+		reason:  "As with restored-majority: a restored node completes a majority of nodes that lack the newest settings or cluster.conf.",
+		ends:    whenWhole,
+		applies: until(restoredMajority),
 	}, {
 		name: "setting-overwritten", from: []check{i11Restore},
 		reason:  "A restored backup overwrote the last copy of the setting.",

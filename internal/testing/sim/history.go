@@ -248,3 +248,15 @@ func (s *Sim) forgetOverwritten() {
 		s.maintenance.confirmed = false
 	}
 }
+
+// noteRestoredMajority notes a majority that forms with a restored node, and without a node that has newer settings.
+func (s *Sim) noteRestoredMajority(m *rgmanager.Manager, v rgmanager.View) {
+	restored := func(h *host) bool { return isMember(m, h.ID) && h.diskReplaced && h.backup != nil }
+	hasNewer := func(h *host) bool {
+		newer := h.disk.intent.Revision.Compare(v.Intent.Revision) > 0 || versionOf(h.disk.conf) > m.Conf().Version
+		return newer && !isMember(m, h.ID)
+	}
+	if !m.Conf().DisjointQuorums() && slices.ContainsFunc(s.hosts, restored) && slices.ContainsFunc(s.hosts, hasNewer) {
+		s.disturb(restoredMajority)
+	}
+}

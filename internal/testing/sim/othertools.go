@@ -197,6 +197,9 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 		return
 	}
 	for _, h := range s.hosts {
+		if lostSince := h.diskReplaced && s.overwritten[a.Durable.Hash]; lostSince { // it had stored the record
+			continue
+		}
 		c, _ := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, a.Service, vmrecord.Current) // zero if there is none
 		if older := !c.Version.IsZero() && c.Version.Compare(a.Durable) < 0 && c.Version.Hash != a.Durable.Hash; older && p.core.Manager().Online().Has(h.ID) {
 			s.fail("I19", "%s may resume on node %d before node %d has stored its record", a.Service, p.h.ID, h.ID)

@@ -13,13 +13,14 @@ import (
 type disturbance string
 
 const (
-	twoNodeSplit  disturbance = "two-node split"      // both nodes of a two_node cluster run corosync, in separate rings
-	twoNodeQuorum disturbance = "new two-node quorum" // formed without proof that its state is current
-	doubleVote    disturbance = "double vote"         // two rings hold the vote of the quorum device
-	wipe          disturbance = "wipe"                // of a node's state directory
-	forcedQuorum  disturbance = "forced quorum"       // by cman_tool expected
-	tampering     disturbance = "tampering"           // a service was started or moved with virsh, or doubled by a lie
-	failedStop    disturbance = "failed stop"         // a stop or a probe of a service failed
+	twoNodeSplit     disturbance = "two-node split"      // both nodes of a two_node cluster run corosync, in separate rings
+	twoNodeQuorum    disturbance = "new two-node quorum" // formed without proof that its state is current
+	doubleVote       disturbance = "double vote"         // two rings hold the vote of the quorum device
+	wipe             disturbance = "wipe"                // of a node's state directory
+	forcedQuorum     disturbance = "forced quorum"       // by cman_tool expected
+	restoredMajority disturbance = "restored majority"   // see Sim.noteRestoredMajority
+	tampering        disturbance = "tampering"           // a service was started or moved with virsh, or doubled by a lie
+	failedStop       disturbance = "failed stop"         // a stop or a probe of a service failed
 )
 
 // scope is what a disturbance affects. Each scope becomes whole on its own.
