@@ -45,7 +45,7 @@ func (c *command) openLive(ctx context.Context) (*live, error) {
 		return nil, fmt.Errorf("%s: %w", c.hostName(), err)
 	}
 	if !l.state.Quorate {
-		return nil, fmt.Errorf("%s has no quorum", c.hostName())
+		return nil, errors.New(strings.TrimSuffix(c.hostName()+" has no quorum: "+l.state.Waiting, ": "))
 	}
 	active, err := m.client.Config(ctx, 0)
 	if err != nil {

@@ -43,8 +43,9 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	text := string(setup.Recommended(name, values(nodes), w.Path))
+	text := p.continuedText(ctx, string(setup.Recommended(name, values(nodes), w.Path)))
 	c.announce(w)
+	c.stateTrade([]byte(text))
 	if c.q.has("dry-run") {
 		for _, n := range nodes {
 			n.Password = conf.Redacted
@@ -116,7 +117,7 @@ func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*set
 	p.problems = append(setup.CheckNames(name, values(nodes)), p.problems...)
 	p.checkBMCs(ctx, nodes)
 	w := p.planFirstWitness(ctx, name, c.q.asked["witness"])
-	text := string(setup.Recommended(name, values(nodes), w.Path))
+	text := p.continuedText(ctx, string(setup.Recommended(name, values(nodes), w.Path)))
 	config, err := backup.Load([]byte(text))
 	if err != nil && len(p.problems) == 0 {
 		p.problems = append(p.problems, err.Error())
@@ -148,6 +149,18 @@ func (p *preflight) planFirstWitness(ctx context.Context, name, place string) wi
 		break
 	}
 	return p.planWitness(ctx, name, place, nil)
+}
+
+// continuedText returns the file that release 0.6 wrote in place of `text`, if a host has it. A repeated --setup then
+// still changes nothing.
+func (p *preflight) continuedText(ctx context.Context, text string) string {
+	earlier := strings.Replace(text, ` outage_timeout="180"`, "", 1)
+	for _, name := range p.reached() {
+		if found, _ := p.hosts[name].read(ctx); found == earlier { // checkUnused reports an error
+			return earlier
+		}
+	}
+	return text
 }
 
 // checkUnused refuses a host that has anything but the cluster.conf `text`. It returns the hosts that run cmand.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/model/conf"
@@ -126,12 +127,19 @@ func (c *command) announce(w witnessPlan) {
 		c.println("The pair has no witness. %s", risk)
 	case w.Path != "":
 		c.println("The witness is %s, %s that both hosts share.", w.Path, w.Kind)
-		c.println("Keep it and the cluster network on different switches: if both fail for minutes, all guests stop.")
 	case w.pair.Ask != nil:
 		c.warn("the pair has no witness, because %s. %s To add one, run %s.", w.missing(), risk, witnessRemedy)
 	}
 	for _, text := range w.Warnings {
 		c.warn("%s", text)
+	}
+}
+
+// stateTrade says what the outage_timeout of a cluster.conf gains and costs.
+func (c *command) stateTrade(text []byte) {
+	if config, err := backup.Load(text); err == nil && config.OutageTrade() != "" {
+		c.println("With these settings, %s.", config.OutageTrade())
+		c.println("To change that, run %s.", conf.ChangeOutageTimeout)
 	}
 }
 
@@ -272,6 +280,7 @@ func (c *command) changeWitness(ctx context.Context, place string) error {
 	c.printIf(!changed && !w.isNew(), "No change.")
 	if changed || w.isNew() {
 		c.announce(w)
+		c.stateTrade(l.text)
 	}
 	c.noteWinner(old, l.config)
 	if c.q.has("dry-run") {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/api/wire"
@@ -80,12 +81,14 @@ func checkProblems(st cluster.Status, report cluster.Protection) map[severity][]
 			found[s] = append(found[s], strings.TrimSuffix(text, "."))
 		}
 	}
-	add(checkCritical, !st.Quorate, "this node has no quorum")
+	add(checkCritical, !st.Quorate, strings.TrimSuffix("this node has no quorum: "+st.Waiting, ": "))
 	add(checkCritical, st.Manager.ServiceRefusal == cluster.TryAgain, "this node receives no cluster messages")
+	blocked := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Incident != nil && s.Incident.Kind == cluster.IncidentBlocked })
 	for _, f := range st.Fencing {
 		name := st.NodeName(f.Node, "node "+f.Node.String())
 		add(checkCritical, f.Attempts > 0, name+" cannot be fenced: "+f.Cause())
-		add(checkWarning, f.Attempts == 0, name+" awaits fencing")
+		add(checkCritical, blocked && f.Waiting != "", name+" awaits fencing: "+f.Waiting)
+		add(checkWarning, f.Attempts == 0, strings.TrimSuffix(name+" awaits fencing: "+f.Waiting, ": "))
 	}
 	for _, s := range st.Services {
 		add(checkCritical, len(s.DuplicateOn) > 1, s.Name+" is active on multiple nodes")

@@ -40,8 +40,11 @@ func rebootHint(st cluster.Status) string {
 	return ""
 }
 
-// deviceHint says why the quorum device does not vote on this node, or returns "".
+// deviceHint says why this node has no quorum, or why the quorum device does not vote on it, or returns "".
 func deviceHint(st cluster.Status) string {
+	if shown := st.Waiting == st.Member(st.Local).Problem; st.Waiting != "" && !shown {
+		return "Waiting for quorum: " + st.Waiting + ".\n"
+	}
 	if d := st.Device; d != nil && !d.Voting && d.Problem != "" {
 		return "The " + d.Title() + " does not vote: " + strings.TrimSuffix(d.Problem, ".") + ".\n"
 	}
@@ -51,7 +54,7 @@ func deviceHint(st cluster.Status) string {
 // fencingHint explains why the services of a quorate cluster wait for fencing, or returns "".
 func fencingHint(st cluster.Status) string {
 	override := ""
-	if slices.ContainsFunc(st.Fencing, func(f cluster.Fencing) bool { return !f.Running }) {
+	if slices.ContainsFunc(st.Fencing, func(f cluster.Fencing) bool { return !f.Running && f.Waiting == "" }) {
 		override = "If you have verified that a node is powered off, run fence_ack_manual NODE.\n"
 	}
 	var nodes []string
@@ -61,6 +64,9 @@ func fencingHint(st cluster.Status) string {
 		nodes = append(nodes, name)
 		if cause := f.Cause(); cause != "" {
 			failures += fmt.Sprintf("%s is not fenced, so its services cannot fail over: %s.\n", name, strings.TrimSuffix(cause, "."))
+		}
+		if f.Waiting != "" {
+			failures += fmt.Sprintf("Waiting for %s: %s.\n", name, f.Waiting)
 		}
 	}
 	waiting := ""

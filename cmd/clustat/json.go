@@ -31,6 +31,8 @@ type document struct {
 	Services []jsonService `json:"services"` // null if the service states are unavailable
 	Fencing  []jsonFencing `json:"fencing"`
 
+	Waiting string `json:"waiting,omitempty"`
+
 	Violations []jsonViolation  `json:"anti_affinity_violations,omitempty"`
 	Balance    *cluster.Balance `json:"balance,omitempty"`
 
@@ -154,6 +156,7 @@ type jsonFencing struct {
 	Since     int64          `json:"since"`    // seconds since the epoch
 	Attempts  int            `json:"attempts"` // number of finished attempts, all of which failed
 	LastError string         `json:"last_error"`
+	Waiting   string         `json:"waiting,omitempty"`
 	Tried     []jsonAttempt  `json:"tried"` // the agent runs of the latest pass through the fence methods, oldest first
 }
 
@@ -225,8 +228,9 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 		for _, a := range f.Tried {
 			tried = append(tried, jsonAttempt{a.Method, a.Device, a.Agent, name(a.By), a.By, a.At, a.Error})
 		}
-		d.Fencing = append(d.Fencing, jsonFencing{name(f.Node), f.Node, name(f.By), f.By, f.Since, f.Attempts, f.LastError, tried})
+		d.Fencing = append(d.Fencing, jsonFencing{name(f.Node), f.Node, name(f.By), f.By, f.Since, f.Attempts, f.LastError, f.Waiting, tried})
 	}
+	d.Waiting = st.Waiting
 	encode(w, d)
 	status := 0
 	if opts.member != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/mounts"
 )
 
 func TestHealthyHostHasNoFinding(t *testing.T) {
@@ -102,7 +104,7 @@ func TestFaults(t *testing.T) {
 		"cmand is not enabled": {func(f *fixture) { delete(f.files, "/etc/systemd/system/multi-user.target.wants/cmand.service") }, "advice services cmand does not start"},
 		"a disk that each node mounts": {func(f *fixture) {
 			replace(&f.conf, `<vm name="vm1"/>`, `<vm name="vm1"/><service name="s"><fs name="data" device="/dev/sdb1" mountpoint="/srv/a/"><script name="w" file="/etc/init.d/web"/></fs><fs name="other" device="UUID=1" mountpoint="/b"/></service>`)
-			f.files["/etc/fstab"] = "# a comment\nUUID=7 /srv/a ext4 defaults 0 2\nUUID=1 /b ext4 noauto 0 2\n"
+			f.files["/etc/fstab"] += "# a comment\nUUID=7 /srv/a ext4 defaults 0 2\nUUID=1 /b ext4 noauto 0 2\n"
 			f.files["/etc/rc3.d/S01web"], f.files["/lib/systemd/system/web.service"] = "", "[Service]"
 		}, `error resources /srv/a is in /etc/fstab` + "\nwarning resources web is enabled at boot"},
 		"missing scripts and agents": {func(f *fixture) {
@@ -153,7 +155,20 @@ func TestFaults(t *testing.T) {
 			f.outputs["drbdsetup events2"] = "exists device name:bare minor:0\nexists device name:bare minor:1\nexists device name:safe minor:2\nexists -\n"
 			f.outputs["drbdsetup show bare"], f.outputs["drbdsetup show safe"] = "resource bare {\n}\n", "disk {\n    fencing         \tresource-and-stonith;\n}\n"
 		}, "warning drbd resource bare has no fencing policy"},
-		"local NFS locks": {func(f *fixture) { in(f.files, "/proc/self/mountinfo", "nfs:/srv rw", "nfs:/srv rw,local_lock=all") }, "warning nfs keeps its NFS locks"},
+		"storage timeouts within outage_timeout": {func(f *fixture) {
+			replace(&f.conf, "<rm", `<rm outage_timeout="180"`)
+			session(f, "LOGGED_IN", "automatic")
+			f.files["/sys/class/iscsi_session/session1/recovery_tmo"], f.files[mounts.RecoverLocks] = "120", "N"
+			f.files["/proc/self/mountstats"] = "device nfs:/srv mounted on /srv/nfs with fstype nfs4 statvers=1.1\n\tnfsv4:\tsessions,lease_time=30,lease_expired=0\n"
+		}, "advice outages up to 180 s\nadvice outages after an outage of 120 s\nwarning nfs lease of 30 s"},
+		"storage that outlasts outage_timeout": {func(f *fixture) {
+			replace(&f.conf, "<rm", `<rm outage_timeout="180"`)
+			session(f, "LOGGED_IN", "automatic")
+			f.files["/sys/class/iscsi_session/session1/recovery_tmo"], f.files[mounts.RecoverLocks] = "210", "Y"
+		}, "advice outages up to 180 s"},
+		"a witness on CephFS": {witnessOn("ceph"), "warning witness is on CephFS"},
+		"a witness on SMB":    {witnessOn("cifs"), "advice witness untested with a dead peer"},
+		"local NFS locks":     {func(f *fixture) { in(f.files, "/proc/self/mountinfo", "nfs:/srv rw", "nfs:/srv rw,local_lock=all") }, "warning nfs keeps its NFS locks"},
 		"a read-only system disk": {func(f *fixture) {
 			f.files["/proc/self/mountinfo"] += "24 22 8:2 / /var/lib/cmand rw - ext4 /dev/sda2 ro\n"
 		}, "error disk space the file system of /var/lib/cmand is read-only"},
@@ -308,5 +323,12 @@ func TestSharedProblemIsOneFinding(t *testing.T) {
 func withWatchdog(armed watchdog.Armed) func(*fixture) {
 	return func(f *fixture) {
 		f.host.Watchdog = func(context.Context) (watchdog.Armed, error) { return armed, nil }
+	}
+}
+
+func witnessOn(kind string) func(*fixture) {
+	return func(f *fixture) {
+		f.conf = regexp.MustCompile(`<cman .*?/>`).ReplaceAllString(f.conf, `<quorumd device="/srv/nfs/witness" witness="1"/>`)
+		f.files["/proc/self/mountinfo"] = strings.Replace(f.files["/proc/self/mountinfo"], "nfs4 nfs:/srv", kind+" nfs:/srv", 1)
 	}
 }

@@ -66,6 +66,7 @@ func healthy(t *testing.T) *fixture {
 	f := &fixture{t: t, conf: healthyConf,
 		names: map[string]string{"host1-cluster": "192.168.20.11", "host2-cluster": "192.168.20.12"},
 		files: map[string]string{
+			"/etc/fstab":           "nfs:/srv /srv/nfs nfs hard\n",
 			startguard.HookFile:    "#!/bin/sh",
 			"/etc/cluster/authkey": "k", "/dev/watchdog": "", "/dev/kvm": "", "/usr/bin/qemu": "", "/srv/nfs/vm1.img": "",
 			"/etc/systemd/logind.conf": "[Login]\n#HandlePowerKey=poweroff\nHandlePowerKey=ignore\n",

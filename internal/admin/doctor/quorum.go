@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -27,6 +28,6 @@ func quorum(ctx context.Context, h *host, out *notes) error {
 			advice = m.Problem
 		}
 	}
-	out.fault("cman_tool nodes", "this node has no quorum and cannot start services; %s", advice)
+	out.fault("cman_tool nodes", "this node has no quorum and cannot start services; %s", cmp.Or(st.Waiting, advice))
 	return nil
 }

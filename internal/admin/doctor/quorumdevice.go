@@ -1,6 +1,11 @@
 package doctor
 
-import "fangnetz/internal/model/cluster"
+import (
+	"strings"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+)
 
 // quorumDevice reports problems that would keep the quorum device from breaking the tie in the next failure.
 func quorumDevice(st cluster.Status, out *notes) {
@@ -18,7 +23,7 @@ func quorumDevice(st cluster.Status, out *notes) {
 		return
 	case !d.Voting:
 		out.fault(command, "the %s %s does not vote on this node: %s", d.Title(), d.Name, d.Problem)
-	case d.Problem != "":
+	case d.Problem != "" && !strings.Contains(d.Problem, qdisk.BlockingProblem): // witnessStorage reports that
 		out.warn(command, "the %s %s is about to stop voting on this node: %s", d.Title(), d.Name, d.Problem)
 	}
 	if d.Disk == nil {

@@ -11,7 +11,7 @@ func TestSharedStorageFindings(t *testing.T) {
 		"--lock-type dlm old":                  func(f *fixture) { f.outputs["sh -c vgs"] = "  Skipping clustered VG old.\n" },
 		"locktable=examplecluster:x /dev/vg/x": func(f *fixture) { f.outputs["tunegfs2"] = "Lock table: other:x\n" },
 		"gfs2_jadd -J 32 -j 1 /x":              func(f *fixture) { f.outputs["gfs2_edit"] = "File journal0\n" },
-		"add the option noauto":                func(f *fixture) { f.files["/etc/fstab"] = "/dev/vg/x /x gfs2 defaults" },
+		"add the option noauto":                func(f *fixture) { f.files["/etc/fstab"] += "/dev/vg/x /x gfs2 defaults" },
 		"lockspace x is blocked":               func(f *fixture) { f.outputs["dlm_tool"] += "new status    wait fencing\n" },
 		"does not fence through cmand":         func(f *fixture) { f.files["/etc/dlm/dlm.conf"] = "log_debug=1\n" },
 		"eth0, the uplink of bridge br0": func(f *fixture) {
@@ -20,7 +20,7 @@ func TestSharedStorageFindings(t *testing.T) {
 		},
 	} {
 		f := healthy(t)
-		f.files["/etc/fstab"], f.files["/dev/vg/x"], f.files["/sys/kernel/dlm/x"] = "/dev/vg/x /x gfs2 noauto", "", ""
+		f.files["/etc/fstab"], f.files["/dev/vg/x"], f.files["/sys/kernel/dlm/x"] = f.files["/etc/fstab"]+"/dev/vg/x /x gfs2 noauto", "", ""
 		f.outputs["dlm_tool"], f.outputs["tunegfs2"], f.outputs["gfs2_edit"] = "name x\n", "Lock table: examplecluster:x\n", "File journal0\nFile journal1\n"
 		plant(f)
 		found := Examine(t.Context(), f.write()).Findings

@@ -3,11 +3,14 @@ package doctor
 import (
 	"context"
 	"errors"
+	"maps"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"fangnetz/internal/host/storage"
 )
 
 // iscsi reports iSCSI sessions that have failed, are missing, or would not survive a reboot (iscsiadm(8)).
@@ -22,19 +25,12 @@ func iscsi(_ context.Context, h *host, out *notes) error {
 		}
 	}
 	kept := map[string]bool{}
-	for _, dir := range []string{"/etc/iscsi/nodes", "/var/lib/iscsi/nodes"} {
-		for _, record := range append(h.glob(dir+"/*/*/*"), h.glob(dir+"/*/*")...) {
-			target := strings.Split(strings.TrimPrefix(record, dir+"/"), "/")[0]
-			startup := ""
-			for _, line := range lines(h.read(record)) {
-				if value, ok := strings.CutPrefix(line, "node.startup = "); ok {
-					startup = value
-				}
-			}
-			kept[target] = kept[target] || startup == "automatic" || startup == "onboot"
-			if startup == "automatic" && !logged[target] {
-				out.fault("iscsiadm -m node -T "+target+" --login", "there is no iSCSI session with %s, although the target is configured for automatic login", target)
-			}
+	targets := storage.Host{Root: h.Root}.ISCSITargets()
+	for _, target := range slices.Sorted(maps.Keys(targets)) {
+		automatic := slices.Contains(targets[target], "automatic")
+		kept[target] = automatic || slices.Contains(targets[target], "onboot")
+		if automatic && !logged[target] {
+			out.fault("iscsiadm -m node -T "+target+" --login", "there is no iSCSI session with %s, although the target is configured for automatic login", target)
 		}
 	}
 	for target := range logged {

@@ -128,7 +128,8 @@ func Recommended(name string, nodes []Node, witness string) []byte {
 	if len(nodes) > 2 || witness != "" { // with two_node, an isolated node keeps quorum and does not reset itself
 		addWatchdogs(root, child(root, "clusternodes").Elements())
 	}
-	root.Add("rm", attrs("shutdown_policy", "migrate", "remember_state", "1", "fault_timeout", "60", "fault_fencing", "1", "failback_delay", "600", "start_guard", "1")...)
+	root.Add("rm", attrs("shutdown_policy", "migrate", "remember_state", "1", "fault_timeout", "60", "fault_fencing", "1", "failback_delay", "600",
+		"outage_timeout", "180", "start_guard", "1")...)
 	return indented(editor)
 }
 

@@ -8,14 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/mounts"
 )
 
 // The types of file systems that matter for a witness.
 var (
-	// served have one copy of each file, on a server.
-	served = []string{"nfs", "nfs4", "ceph", "fuse.ceph", "fuse.ceph-fuse", "cifs", "smb3", "virtiofs"}
 	// clustered block until a failed node has been fenced.
 	clustered = []string{"gfs", "gfs2", "ocfs2", "gpfs", "vxfs", "acfs"}
 	// replicated can show each side of a split its own copy.
@@ -49,7 +48,7 @@ func (h Host) survey() (list []Candidate, err error) {
 			continue
 		}
 		c := Candidate{Point: m.Point}
-		if !slices.Contains(slices.Concat(served, clustered, replicated), m.Type) {
+		if !m.Served() && !slices.Contains(slices.Concat(clustered, replicated), m.Type) {
 			if c.Origin = m.Number + m.Root; m.Root == "/" || m.Type == "btrfs" {
 				continue
 			}
@@ -92,6 +91,8 @@ func (h Host) checkMount(m mounts.Mount, uses Uses, p *Place) error {
 		return fmt.Errorf("%s is on %s, which blocks until a failed node is fenced; use a small partition or LUN", m.Point, m.Type)
 	case slices.Contains(replicated, m.Type):
 		return fmt.Errorf("%s is on %s, where each side of a split can have its own copy", m.Point, m.Type)
+	case qdisk.FitnessOf(m) == qdisk.Blocking:
+		return fmt.Errorf("a witness in %s %s; use a LUN or NFSv4", m.Point, qdisk.BlockingProblem)
 	case managed:
 		return fmt.Errorf("the cluster mounts %s for a service, which needs quorum", m.Point)
 	case uses.hasAddress(server):
@@ -101,11 +102,23 @@ func (h Host) checkMount(m mounts.Mount, uses Uses, p *Place) error {
 	}
 	p.Type = m.Type
 	p.Serves = isOwnAddress(server)
-	p.Remote = slices.Contains(served, m.Type)
-	if p.Remote && !h.mountsAtBoot(m.Point) {
+	p.Remote = m.Served()
+	if p.Untested = qdisk.FitnessOf(m) == qdisk.Untested; p.Untested {
+		p.Warnings = append(p.Warnings, untested(m.Point, m.Type)+"; cut one host's power before production")
+	}
+	if m.Type == "nfs4" && h.read(mounts.RecoverLocks) == "N" {
+		p.Warnings = append(p.Warnings, "after a network outage that outlasts the NFS lease, guests on "+m.Point+" can get I/O errors; run: "+mounts.RecoverLocksCommand)
+	}
+	if p.Remote && !mounts.AtBoot(h.Root, m.Point) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%s is not mounted at boot, so the witness would be missing after a reboot; add it to /etc/fstab", m.Point))
+	} else if p.Remote && !mounts.Retried(h.Root, m.Point) {
+		p.Warnings = append(p.Warnings, m.Point+" stays unmounted if its server boots after this host; add it to /etc/fstab")
 	}
 	return nil
+}
+
+func untested(point, kind string) string {
+	return fmt.Sprintf("%s is on %s, where a witness is untested with a dead peer", point, kind)
 }
 
 // serverOf returns the address of an NFS or SMB server, or "".
@@ -125,21 +138,4 @@ func isOwnAddress(address string) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(ip)
 	})
-}
-
-// mountsAtBoot reports whether fstab, an enabled systemd unit or autofs provides a mount point.
-func (h Host) mountsAtBoot(point string) bool {
-	if slices.ContainsFunc(mounts.Fstab(h.Root), func(m mounts.Mount) bool {
-		return m.Point == point && (!m.Has("noauto") || m.Has("x-systemd.automount"))
-	}) {
-		return true
-	}
-	units, _ := filepath.Glob(h.Root + "/etc/systemd/system/*.wants/*mount")
-	if slices.ContainsFunc(units, func(unit string) bool {
-		return slices.Contains(strings.Split(h.read(strings.TrimPrefix(unit, h.Root)), "\n"), "Where="+point)
-	}) {
-		return true
-	}
-	table, _ := mounts.Active(h.Root)
-	return slices.ContainsFunc(table, func(m mounts.Mount) bool { return m.Type == "autofs" && within(point, m.Point) })
 }

@@ -28,7 +28,8 @@ type Choice struct {
 	Exists   bool   // it already is the cluster's witness
 	Warnings []string
 
-	server string // the node that serves the file system; empty if neither does
+	untested string // the type of the file system, if that is untested
+	server   string // the node that serves the file system; empty if neither does
 }
 
 func (p Pair) do(ctx context.Context, node string, r Request) (Reply, error) {
@@ -78,6 +79,9 @@ func (p Pair) Check(ctx context.Context, path string) (Choice, error) {
 		own, other := replies[i].Place, replies[1-i].Place
 		for _, text := range own.Warnings {
 			c.Warnings = append(c.Warnings, node+": "+text)
+		}
+		if own.Untested {
+			c.untested = own.Type
 		}
 		if own.Serves || !own.Remote && other.Remote {
 			c.server = node
@@ -151,6 +155,8 @@ func (p Pair) Find(ctx context.Context) (_ Choice, rejected []string, err error)
 		switch {
 		case ctx.Err() != nil:
 			return Choice{}, nil, ctx.Err()
+		case err == nil && c.untested != "":
+			rejected = append(rejected, untested(candidate.Point, c.untested))
 		case err == nil && c.server == "":
 			return c, nil, nil
 		case err == nil:

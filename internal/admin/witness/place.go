@@ -20,9 +20,10 @@ type Place struct {
 	Device bool   // a block device, and not a file
 	Exists bool   // it already is the cluster's witness
 
-	Type   string // of the file system
-	Remote bool   // the file system is mounted from a server
-	Serves bool   // that server is this host
+	Type     string // of the file system
+	Remote   bool   // the file system is mounted from a server
+	Serves   bool   // that server is this host
+	Untested bool   // see qdisk.Untested
 
 	Warnings []string
 }

@@ -117,6 +117,9 @@ func TestMounts(t *testing.T) {
 	}{
 		"NFS":            {func(*rig) {}, "accepted", ""},
 		"GFS2":           {kind("gfs2"), "refused", "blocks until"},
+		"CephFS":         {kind("ceph"), "refused", "blocks it for a minute"},
+		"ceph-fuse":      {kind("fuse.ceph-fuse"), "refused", "blocks it for a minute"},
+		"SMB":            {kind("cifs"), "accepted", "untested with a dead peer"},
 		"OCFS2":          {kind("ocfs2"), "refused", "blocks until"},
 		"Gluster":        {kind("fuse.glusterfs"), "refused", "its own copy"},
 		"read-only":      {func(r *rig) { r.mount("n2", "0:50", "nfs4", "ro") }, "refused", "read-only"},
@@ -129,7 +132,7 @@ func TestMounts(t *testing.T) {
 		"mount unit": {func(r *rig) {
 			r.write("n2", "/etc/fstab", "")
 			r.write("n2", "/etc/systemd/system/remote-fs.target.wants/x.mount", "[Mount]\nWhere="+r.share+"\n")
-		}, "accepted", ""},
+		}, "accepted", "stays unmounted if its server boots after"},
 		"DRBD below": {func(r *rig) {
 			r.mount("n2", "253:1", "ext4", "rw")
 			r.device("147:0", "drbd0")
@@ -271,6 +274,10 @@ func TestFind(t *testing.T) {
 	}
 	if c, _, err := r.Find(t.Context()); err != nil || filepath.Dir(c.Path) != b {
 		t.Errorf("Find() = %v, %v; want the mount with the images", c, err)
+	}
+	r.mount("n1", "0:50", "cifs", "rw")
+	if c, rejected, _ := r.Find(t.Context()); c.Path != "" || !strings.Contains(strings.Join(rejected, ";"), "untested") {
+		t.Errorf("on SMB, Find() = %v, %q", c, rejected)
 	}
 	r.mount("n1", "0:50", "nfs4", "rw,addr=127.0.0.1")
 	c, rejected, err := r.Find(t.Context())

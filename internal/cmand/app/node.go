@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/qdiskd"
+	"fangnetz/internal/host/storage"
 	"fangnetz/internal/sys/atomicfile"
 )
 
@@ -111,6 +113,7 @@ func (n *node) run(ctx context.Context) error {
 	go func() {
 		served <- (&server.Server{Backend: n.daemon, Log: n.log, AdminGroup: func() string { return *n.admins.Load() }}).Serve(serving, n.listener)
 	}()
+	go storage.AttachLate(serving, storage.Local, filepath.Join(n.paths.runDir, "attached"), n.log)
 	err := n.daemon.Run(ctx)
 	stop()
 	n.host.Close()

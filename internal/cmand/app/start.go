@@ -68,7 +68,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
 	b.loadSoftdog(ctx)
 	// Start the watchdog before joining, because this node can lose quorum as soon as it has joined.
-	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil {
+	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.me.ID, b.log); err != nil {
 		listener.Close()
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 		},
 		Hypervisor: host{n.host}, Sizer: n.host, CPUMeter: n.host, Observer: n.host, Persister: n.host, Services: services, Override: daemon.OpenPipe,
 		Examine: probeChild(p, "cmand-doctor", b.log).Examine, Prober: probeChild(p, "cmand-probe", b.log), HostTargets: hostTargets(p), Baseline: baseline,
-		Rebooter: rebooter(p), EpochStore: n.qdisk, Witness: n.qdisk, SetRank: n.qdisk.SetRank, SetOutdated: n.setOutdated, Device: n.deviceStatus,
+		Rebooter: rebooter(p), EpochStore: n.qdisk, Witness: n.qdisk, SetRank: n.qdisk.SetRank, EndClaim: n.qdisk.EndClaim, SetOutdated: n.setOutdated, Device: n.deviceStatus,
 		Reconfigure: func(ctx context.Context, c *conf.Config, expected int) error {
 			b.secrets.set(c.Secrets)
 			b.logs.conf.Store(c)
@@ -229,6 +229,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o.OpenDisplay, o.DialPeer = n.host.OpenDisplay, (&hypervisor.Peers{Host: n.host, Socket: p.socket}).Dial
 	if n.watchdog != nil {
 		o.Watchdog, o.SetDisarmed = n.watchdog, n.watchdog.setDisarmed
+		o.Keep, o.Self.KeptUntil = n.watchdog.leases.Keep, n.watchdog.keptUntil()
 		o.Self.Disarmed = isDisarmed(n.watchdog.disarmedFile)
 	}
 	if c, ok := n.channel.(*corosync.Corosync); ok {

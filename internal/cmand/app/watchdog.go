@@ -35,6 +35,8 @@ const (
 type watchdogProcess struct {
 	*watchdog.Client
 	*watchdog.Processes
+	leases   watchdog.Leases
+	local    cluster.NodeID
 	device   string
 	services string // directory with one file for each service that may be running on this node
 	host     storage.Host
@@ -56,7 +58,7 @@ func watchdogArgs(p paths) []string { return []string{"cmand", "watchdog", watch
 
 // openWatchdog takes over the watchdog process of an earlier cmand on this node, or starts one. A single-node
 // cluster cannot lose quorum, so openWatchdog then stops any leftover process and returns nil.
-func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger) (*watchdogProcess, error) {
+func openWatchdog(ctx context.Context, p paths, c *conf.Config, local cluster.NodeID, log *slog.Logger) (*watchdogProcess, error) {
 	if err := stopStandIn(ctx, p); err != nil {
 		log.Warn("cannot stop the stand-in of the previous cmand; taking over the watchdog process from it", "err", err)
 	}
@@ -70,13 +72,17 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 		}
 		return nil, old.Disarm(ctx)
 	}
+	leases, err := watchdog.OpenLeases(p.runDir)
+	if err != nil {
+		return nil, err
+	}
 	// /proc/self/exe runs this release, even if an upgrade has replaced the program file.
 	o.Path, o.Args = "/proc/self/exe", watchdogArgs(p)
 	client, err := watchdog.Dial(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	g := &watchdogProcess{Client: client, Processes: &watchdog.Processes{}, device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
+	g := &watchdogProcess{Client: client, leases: leases, local: local, Processes: &watchdog.Processes{}, device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
 	if err = g.configure(ctx, c); err == nil && !g.armed.Verifies && g.runsNothing() {
 		// The running watchdog process is from an earlier release. Replacing it disarms the node for a moment.
 		if err = g.Disarm(ctx); err != nil {
@@ -130,6 +136,9 @@ func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 	defer cancel()
 	vms := daemon.VMNames(c)
 	next := &watchdog.Config{VMs: vms, Services: g.services, Timeout: c.InquorateTimeout, Device: g.device, DeviceTimeout: c.WatchdogTimeout}
+	if n := c.NodeByID(g.local); n != nil {
+		next.NoMethod = !c.ReliesOnWatchdog(*n)
+	}
 	if c.HasWitness() {
 		next.RingLease = c.QuorumDisk.RingLease
 	}
@@ -159,6 +168,13 @@ func (g *watchdogProcess) armedTime() time.Duration {
 		return 0
 	}
 	return max(g.armed.DeviceTimeout, timing.DeviceTimeout)
+}
+
+// keptUntil returns the latest local.Keep in this boot, or a time that has passed.
+func (g *watchdogProcess) keptUntil() time.Time {
+	now := time.Now()
+	left, _ := g.leases.Kept()
+	return now.Add(left)
 }
 
 // runsNothing is like idle, but neither waits nor logs.

@@ -83,7 +83,7 @@ func gone(t *testing.T, p paths) {
 // open starts the process: this program, as cmand.
 func open(t *testing.T, p paths, c *conf.Config) *watchdogProcess {
 	t.Helper()
-	g, err := openWatchdog(t.Context(), p, c, slog.New(slog.DiscardHandler))
+	g, err := openWatchdog(t.Context(), p, c, 1, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func TestNoWatchdogAfterAnEarlierOne(t *testing.T) {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	if g, err := openWatchdog(ctx, p, pair(time.Hour), slog.New(slog.DiscardHandler)); g != nil || err == nil {
+	if g, err := openWatchdog(ctx, p, pair(time.Hour), 1, slog.New(slog.DiscardHandler)); g != nil || err == nil {
 		t.Errorf("openWatchdog = %v, %v; want an error", g, err)
 	}
 }

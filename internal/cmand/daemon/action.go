@@ -64,16 +64,11 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 			delete(d.replies, e.ID)
 		}
 	case local.ConfigActivated:
-		d.keepConfig(&d.files)
-		d.monitor.RecheckAll()
-		wait.Wake(d.startGuard.changes)
-		d.auditSoon()
-		d.remeasure()
-		d.reconfiguring.run(&d.files, func() {
-			if err := d.o.Reconfigure(ctx, e.Conf, e.Expected); err != nil {
-				d.log.Error("cannot apply the new configuration to corosync or the watchdog", "version", e.Conf.Version, "err", err)
-			}
-		})
+		d.configActivated(ctx, e)
+	case local.Keep:
+		if d.o.Keep != nil {
+			d.o.Keep(e.Until)
+		}
 	case local.Progress:
 		d.migrations[e.Migration.Service] = e.Migration
 		d.changed()
@@ -93,6 +88,19 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	return nil
 }
 
+func (d *Daemon) configActivated(ctx context.Context, e local.ConfigActivated) {
+	d.keepConfig(&d.files)
+	d.monitor.RecheckAll()
+	wait.Wake(d.startGuard.changes)
+	d.auditSoon()
+	d.remeasure()
+	d.reconfiguring.run(&d.files, func() {
+		if err := d.o.Reconfigure(ctx, e.Conf, e.Expected); err != nil {
+			d.log.Error("cannot apply the new configuration to corosync or the watchdog", "version", e.Conf.Version, "err", err)
+		}
+	})
+}
+
 // begin runs a task in its own goroutine, and reports the result to the core.
 func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	inner, cancel := context.WithCancelCause(ctx)
@@ -104,6 +112,10 @@ func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	d.wg.Go(func() {
 		defer cancel(nil)
 		end := d.perform(inner, t)
+		switch t.Action.(type) {
+		case local.Poll, local.Check:
+			d.takeKills(ctx)
+		}
 		if done, ok := end.(rgmanager.Done); ok && done.Error != "" && done.Busy == "" {
 			d.recheckAfter(ctx, t.Action)
 		}

@@ -163,8 +163,13 @@ type Options struct {
 	// SetOutdated tells the quorum device whether this node is waiting for an absent node that may have
 	// newer cluster state, and so must give up the device's vote. It does not block.
 	SetOutdated func(outdated bool)
-	// SetRank tells the quorum disk this node's rank in a split. It does not block, and may be nil.
-	SetRank func(cluster.SplitRank)
+	// SetRank tells the quorum disk this node's rank in a split, and rgmanager.Manager.SoleIn. It does not block, and
+	// may be nil.
+	SetRank func(rank cluster.SplitRank, soleIn uint64)
+	// EndClaim tells the quorum disk that a node is off, and reports whether it waited for that node. It may be nil.
+	EndClaim func(context.Context, cluster.NodeID) bool
+	// Keep carries out a local.Keep. It does not block, and may be nil.
+	Keep func(until time.Time)
 	// Witness is used only while cluster.conf has a witness. It may be nil.
 	Witness Witness
 	// Device returns the status of the quorum device, or nil if there is none. It may be nil.
@@ -258,6 +263,8 @@ type Daemon struct {
 	shown         *wire.Event                  // the latest event that was built for the watchers
 	stale         bool                         // whether `shown` is out of date
 
+	takingKills sync.Mutex // see takeKills
+
 	resized    chan struct{} // signaled when the size of a VM or of this node may have changed
 	protection protectionCache
 	history    *history
@@ -290,7 +297,7 @@ func New(o Options, config string) *Daemon {
 	}
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
-	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner, witness: o.Witness}
+	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner, witness: o.Witness, endClaim: o.EndClaim}
 	if o.Logins != nil {
 		o.Logins.Share = func(ctx context.Context, login fence.Login) {
 			l.broadcastUnreplicated(ctx, unreplicated{Login: &login})
@@ -406,6 +413,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.log.Error("cmand is exiting; services keep running because maintenance mode is on", "err", err)
 	case errors.Is(err, local.ErrOverdue):
 		d.stopServices(withPowerOffCause(context.Background(), err.Error()), overdueTime)
+	case d.core.RidesOutage(d.ended):
+		d.log.Error("cmand is exiting; services keep running for the rest of outage_timeout", "err", err)
 	default:
 		d.log.Error("this node cannot continue; stopping its services", "err", err)
 		d.destroyAll(err)

@@ -36,10 +36,11 @@ type FenceRunner interface {
 // fenceCommands serves fence_node, fence_check and fence_ack_manual.
 type fenceCommands struct {
 	*link
-	runner          FenceRunner           // if nil, fence_node and fence_check are refused
-	witness         Witness               // may be nil
-	checked         func(context.Context) // called after all members have queried the devices
-	checkingDevices atomic.Bool           // whether fence_check is querying the devices from this node
+	runner          FenceRunner                                // if nil, fence_node and fence_check are refused
+	witness         Witness                                    // may be nil
+	checked         func(context.Context)                      // called after all members have queried the devices
+	endClaim        func(context.Context, cluster.NodeID) bool // see Options.EndClaim
+	checkingDevices atomic.Bool                                // whether fence_check is querying the devices from this node
 }
 
 // errNoRunner refuses a request for which this daemon has no driver.
@@ -160,12 +161,26 @@ func (f *fenceCommands) AckFence(ctx context.Context, name string) error {
 	return f.acknowledge(ctx, name, server.Caller(ctx), "")
 }
 
+// claimTime is how long an acknowledgement waits for the quorum that it has made possible.
+const claimTime = 15 * time.Second
+
+func (f *fenceCommands) quorate(ctx context.Context) (is bool) {
+	f.query(ctx, func() { is = f.core.Manager() != nil && f.core.Manager().Quorate })
+	return is
+}
+
 // acknowledge multicasts a local user's confirmation that a node is off. `by` names the user, and `how` is
 // appended to the user's name in the history.
 func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) error {
 	_, node, err := f.node(ctx, name)
 	if err != nil {
 		return err
+	}
+	if f.endClaim != nil && !f.quorate(ctx) && f.endClaim(ctx, node.ID) {
+		f.log.Warn("an administrator has confirmed that the holder of the quorum disk is off", "node", node.Name, "by", by)
+		for end := time.Now().Add(claimTime); !f.quorate(ctx) && time.Now().Before(end) && ctx.Err() == nil; {
+			time.Sleep(deviceInterval)
+		}
 	}
 	r, err := f.request(ctx, func(id string) rgmanager.Event {
 		return rgmanager.Acknowledged{ID: id, From: f.self, At: now(), By: f.userAtNode(by) + how, Node: node.ID, Incarnation: f.core.Manager().Incarnation(node.ID)}
@@ -174,7 +189,7 @@ func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) e
 	case err != nil:
 		return err
 	case r.Result == cluster.NoQuorum:
-		return &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()}
+		return &wire.Refusal{Code: wire.NoQuorum, Message: strings.TrimSuffix(cluster.NoQuorum.String()+"\n"+r.Problem, "\n")}
 	case r.Result != cluster.Success:
 		return &wire.Refusal{Code: wire.NotWaiting, Message: r.Problem}
 	}

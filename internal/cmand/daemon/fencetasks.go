@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
 )
 
 // Witness is the witness of a pair (package qdiskd).
@@ -36,7 +37,7 @@ func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config)
 	defer cancel(nil)
 	if a.Witness && x.Witness != nil {
 		go func() {
-			if x.Witness.AwaitEnded(method, a.Victim) == nil {
+			if wait.Sleep(method, a.Outage) == nil && x.Witness.AwaitEnded(method, a.Victim) == nil {
 				cancel(errWitnessed)
 			}
 		}()

@@ -33,8 +33,11 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 	asking, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	ev.Finding = x.Inquirer.Ask(asking, c, a.About)
-	if ev.Finding == rgmanager.FindingNone && a.Power && PoweredOff(ctx, x.Inquirer, c, a.About) {
-		ev.Finding = rgmanager.FindingOff
+	if ev.Finding == rgmanager.FindingNone && a.Power {
+		off, answers := powerState(ctx, x.Inquirer, c, a.About)
+		if ev.DeviceAnswers = answers && a.Device; off {
+			ev.Finding = rgmanager.FindingOff
+		}
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -44,9 +47,15 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 
 // PoweredOff reports whether all devices of any of a node's fence methods report that it is off.
 func PoweredOff(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID) bool {
+	off, _ := powerState(ctx, q, c, id)
+	return off
+}
+
+// powerState is like PoweredOff, and also reports whether any device has answered.
+func powerState(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID) (off, answers bool) {
 	node := c.NodeByID(id)
 	if node == nil {
-		return false
+		return false, false
 	}
 	mayBeOn := func(d cluster.DeviceState) bool { return d.On || d.NoStatus || d.Error != "" }
 	for method := range node.Fence {
@@ -54,8 +63,9 @@ func PoweredOff(ctx context.Context, q Inquirer, c *conf.Config, id cluster.Node
 		devices, err := q.Status(asking, c, id, method)
 		cancel()
 		if err == nil && len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOn) {
-			return true
+			return true, true
 		}
+		answers = answers || slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus && d.Error == "" })
 	}
-	return false
+	return false, answers
 }

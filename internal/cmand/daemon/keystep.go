@@ -138,7 +138,7 @@ func (r *keyRotation) keyViewed(v cluster.View) {
 	if w := r.wait; w != nil {
 		for _, id := range w.members {
 			if !v.Members.Has(id) {
-				r.answered(keyAnswer{id, keyDone{ID: w.id, Do: w.do, Problem: "the node left the cluster"}})
+				r.answered(keyAnswer{id, keyDone{ID: w.id, Do: w.do, Problem: "its cmand has stopped or is restarting"}})
 			}
 		}
 	}

@@ -81,17 +81,22 @@ const killsInterval = 5 * time.Second
 // reportWatchdogKills adds the VMs that the watchdog process kills to this node's history, also those that it has
 // killed while no cmand ran.
 func (d *Daemon) reportWatchdogKills(ctx context.Context) {
+	for d.takeKills(ctx); wait.Sleep(ctx, killsInterval) == nil; {
+		d.takeKills(ctx)
+	}
+}
+
+// takeKills returns when the core and the history know of all kills so far.
+func (d *Daemon) takeKills(ctx context.Context) {
 	if d.o.WatchdogKills == nil {
 		return
 	}
-	for {
-		for _, k := range d.o.WatchdogKills() {
-			d.addPowerOffHistory(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) +
-				", because this node had no quorum, or cmand or corosync did not respond"})
-		}
-		if wait.Sleep(ctx, killsInterval) != nil {
-			return
-		}
+	d.takingKills.Lock()
+	defer d.takingKills.Unlock()
+	for _, k := range d.o.WatchdogKills() {
+		d.query(ctx, func() { d.core.Killed("vm:" + k.VM) })
+		d.addPowerOffHistory(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) +
+			", because this node had no quorum, or cmand or corosync did not respond"})
 	}
 }
 

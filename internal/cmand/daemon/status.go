@@ -31,6 +31,7 @@ func (d *Daemon) status() cluster.Status {
 			st.Manager.Maintenance = cluster.InMaintenance
 		}
 		d.core.SetAge(&st, time.Now())
+		d.core.ExplainWaits(&st, time.Now())
 		return st
 	}
 	c, v := d.conf(), d.core.View()
@@ -43,6 +44,7 @@ func (d *Daemon) status() cluster.Status {
 		st.Members = append(st.Members, cluster.Member{Name: n.Name, ID: n.ID, Configured: true, Known: true,
 			Online: v.Online.Has(n.ID), Local: n.ID == d.self})
 	}
+	d.core.ExplainWaits(&st, time.Now())
 	return st
 }
 

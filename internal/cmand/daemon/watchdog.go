@@ -19,11 +19,12 @@ func (d *Daemon) feed(ctx context.Context) {
 	// `unfed` counts iterations and not time, because a clock would include the time in which this process
 	// was paused.
 	for unfed := 0; ; {
-		var well bool
+		var well, kept bool
 		var vms []string
 		var late int
 		if !d.query(ctx, func() {
 			well, vms = d.core.Feeds(time.Now()), VMNames(d.conf())
+			kept = time.Since(d.core.KeptUntil()) < timing.BackupKill
 			late = int((d.conf().InquorateTimeout/2 + timing.BackupKill) / timing.Feed)
 		}) {
 			return
@@ -32,7 +33,7 @@ func (d *Daemon) feed(ctx context.Context) {
 			d.o.Watchdog.Feed()
 			unfed = 0
 		}
-		if unfed > late {
+		if unfed > late && !kept {
 			if pids, err := d.o.Watchdog.Kill(vms); len(pids) > 0 || err != nil {
 				d.log.Warn("the watchdog process has not killed the VMs of this node in time; cmand is killing them", "pids", pids, "err", err)
 			}

@@ -216,6 +216,14 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	c.checks.logged[a.Service] = text
 }
 
+// Killed records that the watchdog process has killed a VM. Call it before the result of a check that shows the loss.
+func (c *Core) Killed(service string) {
+	if m := c.replica.Manager(); m != nil {
+		record, _ := m.Ownership(service)
+		c.killed[service] = record.Op
+	}
+}
+
 // broken multicasts that a service has failed on this node, unless its VM may be rebooting.
 func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	why, failure := h.Detail, h.Failure
@@ -225,8 +233,10 @@ func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	if failure == nil {
 		failure = &cluster.ResourceFailure{Resource: service, Operation: "status", Code: -1, Output: why}
 	}
+	killedAt, killed := c.killed[service]
 	h.ByGuest = h.ByGuest && !c.checks.offWhileFrozen[service]
-	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, ByGuest: h.ByGuest, Failure: failure})
+	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, ByGuest: h.ByGuest, Failure: failure,
+		Killed: killed && killedAt == op})
 }
 
 // hasServices reports whether a configuration has services that are not VMs.

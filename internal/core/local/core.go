@@ -23,8 +23,10 @@ type Core struct {
 	born    time.Time // when this daemon started
 	ended   bool      // whether Exit was emitted; no effect may follow it
 
-	persisting int      // number of unfinished Persist tasks, which write cluster.conf and the quorum record
-	deferred   []Effect // effects that must wait; see Core.defers
+	persisting int       // number of unfinished Persist tasks, which write cluster.conf and the quorum record
+	deferred   []Effect  // effects that must wait; see Core.defers
+	unsaved    *Task     // the Persist that has failed and is repeated; nil if there is none
+	saveAt     time.Time // when to repeat it
 	lag        lag
 	contact    contact
 
@@ -47,6 +49,7 @@ type Core struct {
 
 	restart restart
 
+	device       *cluster.QuorumDevice
 	deviceLostAt time.Time // when the quorum device stopped voting; zero if it votes or does not exist
 	deviceKnown  bool      // SetDevice has been called
 
@@ -65,9 +68,12 @@ type Core struct {
 
 	stall     stall
 	isolation isolation
-	lostAt    time.Time // when quorum was lost; zero while this node has quorum
-	hadQuorum bool      // this node has had quorum since the daemon started
-	expected  int       // votes set by cman_tool expected, as last emitted in ConfigActivated; 0 if not set
+	outage    outage
+	victims   map[cluster.NodeID]lostNode
+	killed    map[string]rgmanager.Op // the VMs that the watchdog process has killed, with their latest operation
+	lostAt    time.Time               // when quorum was lost; zero while this node has quorum
+	hadQuorum bool                    // this node has had quorum since the daemon started
+	expected  int                     // votes set by cman_tool expected, as last emitted in ConfigActivated; 0 if not set
 
 	absentSinceFence bool // this node has lost contact with the cluster since any member last began fencing; see watchAbsence
 
@@ -96,6 +102,7 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 		replica: replica.New(self.replica(), config, codec), pending: map[string]*pendingRequest{},
 		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, polling: map[string]*Task{}, checks: newChecks(),
 		inquiries: map[cluster.NodeID]rgmanager.Op{}, guests: map[string]*guestWatch{},
+		victims: map[cluster.NodeID]lostNode{}, killed: map[string]rgmanager.Op{},
 	}
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}
 	maps.Copy(c.records.stored, self.Records)
@@ -104,6 +111,9 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 		c.busy.moves[service] = &diskMove{DiskMove: mv, service: service, since: now}
 	}
 	c.expected = self.Expected
+	if self.KeptUntil.After(now) {
+		c.keep(self.KeptUntil)
+	}
 	c.contact = contact{proven: c.moment(), next: c.moment()}
 	c.heartbeatAt, c.auditAt = now.Add(replica.HeartbeatInterval), now.Add(auditTime)
 	c.checkAt = now.Add(c.Conf().StatusPollInterval)
@@ -154,6 +164,7 @@ func (c *Core) Deliver(now time.Time, d cluster.Delivery) []Effect {
 			c.isolation.stopping = false
 			if sent, ok := c.lag.received(d.Message.Data); ok {
 				c.contact.heartbeatReturned(sent, now)
+				c.renewKeep(sent.monotonic)
 			}
 		}
 		if d.Message.From == c.local && len(c.pending) > 0 {
@@ -162,6 +173,8 @@ func (c *Core) Deliver(now time.Time, d cluster.Delivery) []Effect {
 	} else {
 		c.watchQuorum(*d.View)
 		c.replica.SetAbsent(c.wasAbsent())
+		c.replica.SetStalled(c.Conf().Device().Votes > 0 && now.Sub(c.replica.LastReceived(c.local)) > c.timeouts().Membership)
+		c.outage.returned = time.Time{}
 	}
 	c.applyOutput(c.replica.Deliver(now, d))
 	if m := c.replica.Manager(); m != nil && m.ExpectedOverride > 0 && !c.lostAt.IsZero() {

@@ -6,7 +6,8 @@ import (
 	"fangnetz/internal/core/rgmanager"
 )
 
-// defers reports whether an effect must wait. Apart from a disk move, there are two causes, and neither delays heartbeats or stops.
+// defers reports whether an effect must wait. Apart from a disk move and an expired lease, there are two causes.
+// Neither delays heartbeats or stops.
 //
 // While a Persist runs, a crash would leave this node without a record of its current quorum. So no other node
 // may rely on this node's events, and this node may start nothing.
@@ -25,10 +26,18 @@ func (c *Core) defers(e Effect) bool {
 		if c.awaitsDiskMove(e) {
 			return true
 		}
-		switch e.Action.(type) {
-		case rgmanager.Start, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Control, rgmanager.Fence, rgmanager.Unfence, rgmanager.Evict:
-			return c.persisting > 0 || c.lags()
-		}
+		_, starts := e.Action.(rgmanager.Start)
+		unleased := starts && c.Conf().HasWitness() && c.lacksDeviceVote() // the watchdog process would kill the VM
+		return needsQuorum(e.Action) && (c.persisting > 0 || c.lags() || unleased)
+	}
+	return false
+}
+
+// needsQuorum reports whether an action may begin only on the current order of a quorum.
+func needsQuorum(a rgmanager.Action) bool {
+	switch a.(type) {
+	case rgmanager.Start, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Control, rgmanager.Fence, rgmanager.Unfence, rgmanager.Evict:
+		return true
 	}
 	return false
 }

@@ -26,11 +26,11 @@ func (c *Core) permitDisarming() {
 }
 
 // awaitSweep reports whether a departure waits for a search for services that the watchdog would kill. A node that
-// does not feed its watchdog has no time for a shutdown.
+// neither feeds its watchdog nor has outage_timeout has no time for a shutdown.
 func (c *Core) awaitSweep() bool {
 	m, d := c.replica.Manager(), &c.disarming
 	mayLeaveServices := m != nil && len(c.Conf().Nodes) > 1 && (!m.Quorate || m.LeavesBehind(c.local))
-	if mayLeaveServices && !d.swept && !c.MayDisarm() && c.Feeds(c.now) {
+	if mayLeaveServices && !d.swept && !c.MayDisarm() && (c.Feeds(c.now) || c.Keeps(c.now)) {
 		d.swept, d.sweep = true, c.task(Poll{On: c.local}, "")
 		c.start(d.sweep)
 	}
@@ -40,7 +40,7 @@ func (c *Core) awaitSweep() bool {
 // swept stops the services that the search has found, and continues the departure.
 func (c *Core) swept(seen Polled) {
 	c.disarming.sweep = nil
-	if m := c.replica.Manager(); m != nil && m.Quorate && !m.Released(c.local) && !c.overdue {
+	if m := c.replica.Manager(); m != nil && m.Quorate && !m.Released(c.local) && !c.overdue && c.unsaved == nil {
 		c.disarming.swept = false // a quorum has formed, and empties this node
 		return
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Effect is something that the caller must do for Core. It is one of the types below, an Unreplicated, a LeaveRing,
-// a *Task to start, or an rgmanager.Reply, Note or History.
+// a Keep, a *Task to start, or an rgmanager.Reply, Note or History.
 type Effect any
 
 type (

@@ -28,6 +28,9 @@ func (c *Core) isolationDeadline() time.Time {
 		return time.Time{}
 	}
 	deadline := c.replica.LastReceived(c.local).Add(c.timeouts().StopServices)
+	if deadline.Before(c.outage.stopAt) {
+		deadline = c.outage.stopAt
+	}
 	if deadline.Before(c.isolation.notBefore) {
 		return c.isolation.notBefore
 	}

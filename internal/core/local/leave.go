@@ -30,6 +30,7 @@ func (c *Core) Leave(now time.Time, host bool) []Effect {
 	}
 	c.multicast(rgmanager.Leaving{Node: c.local, At: c.timestamp(), HostShutdown: host})
 	c.setLeaveDeadline()
+	c.depart()
 	return c.end()
 }
 
@@ -129,7 +130,8 @@ func (c *Core) followLeaveAll(events []rgmanager.Event) {
 // timed out. It first waits until no Stop task remains, no member needs the replicated state from this node,
 // and DLM has stopped.
 func (c *Core) depart() {
-	if !c.released && !c.overdue || !c.endDiskMoves() {
+	unheard := c.leaving && c.unsaved != nil // the announcement waits for the disk
+	if !c.released && !c.overdue && !unheard || !c.endDiskMoves() {
 		return
 	}
 	for _, tasks := range c.work {
@@ -142,7 +144,7 @@ func (c *Core) depart() {
 	}
 	// If this node is in a quorum whose manager has not allowed it to leave, it stays until that manager has
 	// stopped its services gracefully.
-	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) {
+	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || unheard || c.overdue && m.OnlyVotes(c.local) {
 		if !c.awaitSweep() && !c.awaitStorageStop() {
 			c.finish(ErrLeft)
 		}

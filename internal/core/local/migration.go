@@ -1,12 +1,15 @@
 package local
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"fangnetz/internal/core/rgmanager"
 )
+
+var errQuorumLost = errors.New("this node has lost quorum")
 
 // abortMigrations cancels migrations to a node that must be fenced, because the VM could arrive after that
 // node has lost access to its storage. It also cancels migrations to a node that is stopping its services,
@@ -15,6 +18,9 @@ func (c *Core) abortMigrations() {
 	m := c.replica.Manager()
 	if m == nil {
 		return
+	}
+	if !m.Quorate && m.OutageLimit(c.local) > 0 {
+		c.holdStill()
 	}
 	for _, service := range slices.Sorted(maps.Keys(c.work)) {
 		t := c.work[service][0]

@@ -45,6 +45,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	for _, ev := range out.Events {
 		c.emit(Applied{ev})
 	}
+	c.followVictims(out.Events, out.Loaded)
 	for _, a := range out.Actions {
 		if _, fences := a.(rgmanager.Fence); fences {
 			c.absentSinceFence = false
@@ -68,6 +69,7 @@ func (c *Core) applyOutput(out replica.Output) {
 			c.viewChangeAt = c.now.Add(replica.ViewChangeTimeout)
 		}
 	}
+	c.followOutageLimit()
 	c.followProbe(out.Events)
 	if out.Loaded || out.Reset || len(out.Events) > 0 {
 		c.followRecords(out.Events, out.Loaded)
@@ -135,6 +137,7 @@ func (c *Core) reset() {
 	c.cancelFencing()
 	clear(c.fencing)
 	clear(c.inquiries)
+	c.outage.limit, c.outage.sentAt = 0, time.Time{}
 	c.probing, c.probeAt, c.timers = nil, time.Time{}, nil
 	clear(c.polling)
 	clear(c.guests)

@@ -29,6 +29,9 @@ func (c *Core) Request(now time.Time, event func(id string) rgmanager.Event) (id
 	c.begin(now)
 	c.lastID++
 	id = fmt.Sprintf("%s-%d", c.self.RunID, c.lastID)
+	if c.unsaved != nil { // both the event and an emitted reply would wait for the disk
+		return id, []Effect{rgmanager.Reply{On: c.local, ID: id, Result: cluster.TryAgain, Problem: unsavedProblem}}, true
+	}
 	c.pending[id] = &pendingRequest{event: event(id)}
 	c.send(replica.Message{Echo: id})
 	return id, c.end(), true

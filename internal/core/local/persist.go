@@ -2,6 +2,7 @@ package local
 
 import (
 	"fmt"
+	"time"
 
 	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/rgmanager"
@@ -13,8 +14,8 @@ import (
 //
 // The daemon retries a failed write for two minutes, while its services keep running. A full disk does not
 // prevent writing the record, which needs no new space, and rarely prevents writing cluster.conf. If the
-// write still fails, the daemon stops this node's VMs and exits. The other nodes can then start them at
-// once, without fencing this node.
+// write still fails and other members wait for this node, the daemon stops this node's VMs and exits. Those members
+// can then start them.
 type Persist struct {
 	On           cluster.NodeID
 	Config       string                 // text of cluster.conf; empty leaves the file unchanged
@@ -55,9 +56,32 @@ func (c *Core) persisted(end rgmanager.Done) {
 		c.finish(fmt.Errorf("%s", end.Error))
 		return
 	}
-	c.persisting--
+	c.persisting, c.unsaved = c.persisting-1, nil
 	c.releaseDeferred()
 	if m := c.replica.Manager(); m != nil && m.Restored(c.local) {
 		c.syncIntent()
 	}
 }
+
+// savePause is the time before a failed Persist is repeated.
+const savePause = 5 * time.Second
+
+// retrySave repeats a failed Persist if an exit would only cost this node's guests. It reports whether it does so.
+func (c *Core) retrySave(t *Task, ev rgmanager.Event) bool {
+	a, persists := t.Action.(Persist)
+	end, _ := ev.(rgmanager.Done)
+	m := c.replica.Manager()
+	if !persists || end.Error == "" || m == nil || a.Watchdog != "" {
+		return false
+	}
+	if alone := len(c.replica.Members()) == 1; !alone && !m.OnlyRuns(c.local) {
+		return false
+	}
+	if c.unsaved == nil {
+		c.log(LevelError, unsavedProblem, "err", end.Error)
+	}
+	c.unsaved, c.saveAt = t, c.now.Add(savePause)
+	return true
+}
+
+const unsavedProblem = "cmand cannot write its state; running services continue, but nothing starts, stops or moves on this node until its system disk is writable"

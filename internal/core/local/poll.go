@@ -152,7 +152,7 @@ func (c *Core) polled(t *Task, seen Polled) {
 		} else if m.Services[name].Frozen || c.paused() {
 			c.checks.offWhileFrozen[name] = true
 		}
-		lost := !c.lostAt.IsZero() && (c.hadQuorum || c.now.Sub(c.lostAt) > lostTime)
+		lost := !c.lostAt.IsZero() && !c.Keeps(c.now) && (c.hadQuorum || !c.outage.until.IsZero() || c.now.Sub(c.lostAt) > lostTime)
 		isolated := c.isolation.stopping && svc.VM == nil
 		if vm.Running && (lost || isolated || m.FabricFenced(c.local)) {
 			// This node must not run the service, and an earlier stop may have failed, so stop it again.

@@ -14,7 +14,9 @@ func (c *Core) watchQuorum(v cluster.View) {
 	case v.Quorate && (m != nil && m.ExpectedOverride > 0 || c.Conf().QuorumCounts(v.Online)):
 		c.lostAt, c.hadQuorum = time.Time{}, true
 	case c.lostAt.IsZero():
-		c.lostAt = c.now
+		if c.lostAt = c.now; c.Keeps(c.now) && !c.Disarmed() {
+			c.log(LevelWarn, "this node has no quorum; its services keep running for outage_timeout", "until", clockTime(c.outage.stopAt))
+		}
 		c.pollAgain() // check for running services, because the manager may not stop them all
 	}
 }
@@ -34,7 +36,7 @@ const deviceLossDelay = 5 * time.Second
 // due, which reports it.
 func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
 	votes, wasLost := device == nil || device.Voting, !c.deviceLostAt.IsZero()
-	switch c.deviceKnown = true; {
+	switch c.device, c.deviceKnown = device, true; {
 	case votes && wasLost:
 		c.deviceLostAt, c.heartbeatAt = time.Time{}, now
 	case !votes && !wasLost:

@@ -26,6 +26,9 @@ type Self struct {
 	Versions     replica.Versions              // lets tests imitate another release; zero means replica.Spoken()
 	Watchdog     time.Duration                 // time after which an armed, unfed watchdog resets the host; 0 if there is none
 
+	// KeptUntil is the latest Keep of an earlier cmand in this boot, or zero.
+	KeptUntil time.Time
+
 	// AlignHeartbeats makes all nodes send heartbeats at the same time; see Core.nextHeartbeat. Simulations
 	// leave it unset, to test all time offsets between
 	// the nodes' heartbeats.

@@ -65,6 +65,9 @@ func (c *Core) execute(a rgmanager.Action) {
 		// A request that is not pending was already answered, or belongs to an earlier cmand.
 		if p, ok := c.pending[a.ID]; ok {
 			delete(c.pending, a.ID)
+			if a.Result == cluster.NoQuorum && a.Problem == "" {
+				a.Problem = c.QuorumWait(c.now)
+			}
 			c.answer(p.event, a)
 		}
 	case rgmanager.Probe:
@@ -178,6 +181,9 @@ func (c *Core) Ended(now time.Time, t *Task, ev rgmanager.Event) []Effect {
 
 // endTask starts the task that is queued behind t, and multicasts t's result.
 func (c *Core) endTask(t *Task, ev rgmanager.Event) {
+	if c.retrySave(t, ev) {
+		return
+	}
 	c.next(t)
 	if c.endLocalTask(t, ev) {
 		return

@@ -22,7 +22,8 @@ type timer struct {
 // Next returns when Tick must be called next. Any other call can change that time.
 func (c *Core) Next() time.Time {
 	next := c.heartbeatAt
-	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.pollAt, c.readyAt, c.isolationDeadline(), c.leaveBy, c.restart.by} {
+	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.pollAt, c.readyAt, c.isolationDeadline(), c.leaveBy, c.restart.by,
+		c.outage.stopAt, c.saveAt} {
 		if !at.IsZero() && at.Before(next) {
 			next = at
 		}
@@ -46,6 +47,12 @@ func (c *Core) Tick(now time.Time) []Effect {
 		return true
 	}
 	c.stopIfIsolated()
+	if due(&c.outage.stopAt) {
+		c.endOutage()
+	}
+	if due(&c.saveAt) {
+		c.start(c.unsaved)
+	}
 	if due(&c.viewChangeAt) {
 		c.viewChangeAt = now.Add(replica.ViewChangeTimeout)
 		c.applyOutput(c.replica.Timeout(c.viewChangeKey))
@@ -79,19 +86,15 @@ func (c *Core) Tick(now time.Time) []Effect {
 			c.cancelFencing() // Core.Ended reports the operations as failed
 		}
 		c.heartbeat()
-		c.syncIntent()
-		c.syncStorage()
-		c.syncHealth()
-		c.syncDevice()
-		c.confirmStops()
-		c.followBusy()
-		c.pingGuests()
+		c.repeatReports()
 		c.heartbeatAt = c.nextHeartbeat()
 	}
 	if due(&c.checkAt) {
-		c.poll("")
-		c.gather()
-		c.requestMissingRecords()
+		if c.unsaved == nil {
+			c.poll("")
+			c.gather()
+			c.requestMissingRecords()
+		}
 		c.checkAt = now.Add(c.Conf().StatusPollInterval)
 	}
 	if due(&c.auditAt) {
@@ -100,4 +103,18 @@ func (c *Core) Tick(now time.Time) []Effect {
 	}
 	c.followRestart()
 	return c.end()
+}
+
+// repeatReports sends what the replicated state lacks. During a failed Persist, the events would only pile up.
+func (c *Core) repeatReports() {
+	if c.unsaved != nil {
+		return
+	}
+	c.syncIntent()
+	c.syncStorage()
+	c.syncHealth()
+	c.syncDevice()
+	c.confirmStops()
+	c.followBusy()
+	c.pingGuests()
 }

@@ -41,6 +41,7 @@ type ReachabilityChecked struct {
 // node may boot again before a slow agent returns. Fabric fencing is not verified this way, because its
 // victim keeps running.
 func (c *Core) beginFence(a rgmanager.Fence) {
+	a.SelfFence, a.Outage = c.remainingWait(a.Victim, a.SelfFence), c.remainingWait(a.Victim, a.Outage)
 	t := c.task(a, "")
 	t.unverified = !a.Fabric
 	c.fencing[a.Op] = t

@@ -65,6 +65,7 @@ type Replica struct {
 	lastReceived map[cluster.NodeID]time.Time // when the latest message of each member was delivered
 	alone        time.Time                    // until this time, this node may have missed heartbeats
 	absent       bool                         // see SetAbsent
+	stalled      bool                         // see SetStalled
 
 	codec *Codec
 	out   Output
@@ -159,6 +160,9 @@ func (r *Replica) SetExpected(votes int) { r.self.Expected = votes }
 // SetAbsent records, before a view is delivered, whether this node has been out of contact for longer than
 // timing.Timeouts.Absence.
 func (r *Replica) SetAbsent(absent bool) { r.absent = absent }
+
+// SetStalled is like SetAbsent, for rgmanager.View.Stalled.
+func (r *Replica) SetStalled(stalled bool) { r.stalled = stalled }
 
 // Deliver processes the next message or membership change from corosync.
 func (r *Replica) Deliver(now time.Time, d cluster.Delivery) Output {

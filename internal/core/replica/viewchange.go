@@ -59,7 +59,7 @@ func (r *Replica) enter(v cluster.View) {
 		}
 	}
 	if r.status == Normal && !joined && len(r.recovering) == 0 && !needsHellos {
-		r.membership(rgmanager.View{Left: v.Left, Lapsed: !quorate}, nil)
+		r.membership(rgmanager.View{Left: v.Left, Lapsed: !quorate, Stalled: r.stalled && len(v.Members) == 1}, nil)
 		return
 	}
 	next := &viewChange{hellos: map[cluster.NodeID]hello{}, left: v.Left, key: fmt.Sprintf("%s %v", v.Ring, v.Members),

@@ -112,6 +112,8 @@ type (
 		Split bool
 		// Witness allows the method to end as soon as the witness shows that the victim's watchdog has acted.
 		Witness bool
+		// Outage is the time from the loss of the victim before which the witness proves nothing. SelfFence includes it.
+		Outage time.Duration
 	}
 
 	// Unfence runs all devices in a node's <unfence> section. The node answers with Unfenced.

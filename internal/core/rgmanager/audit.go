@@ -73,7 +73,7 @@ func (m *Manager) addFencingDefects(report *cluster.Protection) {
 		if fenceable && !n.leaves() && m.LacksWatchdog(m.conf, c.ID) {
 			add(cluster.DefectWatchdog, cluster.NoWatchdog(c.Name))
 		}
-		if fenceable && m.selfFence(n) == 0 {
+		if fenceable && !m.hasWatchdog(n) {
 			c.Fence = slices.DeleteFunc(slices.Clone(c.Fence), m.selfFencing)
 		}
 		if m.conf.FencedOnlyByBMC(c) {

@@ -1,12 +1,10 @@
 package rgmanager
 
 import (
-	"slices"
 	"time"
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/model/conf"
 )
 
 // fencingClaimed handles a fence agent's report of success. A fabric-fenced node keeps running, so it is
@@ -30,11 +28,11 @@ func (m *Manager) fencingClaimed(id cluster.NodeID) {
 // outlive returns how long a lost node that is only fabric-fenced may keep running its services. The time is
 // longer if the cluster has a <service>. Unlike a VM, a <service> cannot be killed, so a node that fails to
 // stop it resets itself after inquorate_timeout.
-func (m *Manager) outlive() time.Duration {
-	if slices.ContainsFunc(m.conf.Services, func(c conf.Service) bool { return c.VM == nil }) {
-		return m.Timeouts().FabricServices
+func (m *Manager) outlive(id cluster.NodeID) time.Duration {
+	if m.conf.HasServiceTrees() {
+		return max(m.Timeouts().FabricServices, m.outageWait(id))
 	}
-	return m.Timeouts().FabricVMWait
+	return max(m.Timeouts().FabricVMWait, m.outageWait(id))
 }
 
 // gone confirms the fencing of a victim that has left the corosync membership. A fabric-fenced victim is

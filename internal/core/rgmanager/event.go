@@ -64,6 +64,8 @@ type (
 		// Lapsed is set if the state comes from members that were not continuously in the quorum, such as
 		// a node that hung. Other nodes may have made decisions in the meantime.
 		Lapsed bool `json:",omitempty"`
+		// Stalled is set if the only member has waited for this view for longer than the loss of a node explains.
+		Stalled bool `json:",omitempty" since:"14"`
 		// Intent is the newest copy of the administrators' persistent settings that any member has stored.
 		Intent Intent `json:",omitzero"`
 		// ColdStart is set if no member has been in a quorum since its host booted.
@@ -181,6 +183,8 @@ type (
 		Reason string
 		// ProgramFailed is set if the VM is running but its status_program has failed.
 		ProgramFailed bool `json:",omitempty"`
+		// Killed is set if the watchdog process has killed the VM.
+		Killed bool `json:",omitempty" since:"14"`
 		// ByGuest is set if the guest has powered itself off.
 		ByGuest bool `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
@@ -425,7 +429,7 @@ var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
 	UnexpectedState{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
-	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
+	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, OutageAccepted{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
 	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{},
 }

@@ -182,7 +182,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	if m.hasProblem(s, s.MayRun[0], isStorageFault) {
 		p = storageTimer
 	}
-	return p, max(s.conf.VM.FaultTimeout, minFaultTimeout)
+	return p, max(s.conf.VM.FaultTimeout, minFaultTimeout) + m.reconnectTime()
 }
 
 // faultTimedOut applies the remedy when the fault timer expires. If the remedy fails, the timer starts

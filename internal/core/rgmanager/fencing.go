@@ -73,7 +73,7 @@ func (m *Manager) makeVictim(id cluster.NodeID, v victim, delay time.Duration) {
 	m.noteNodeFailed(id)
 	m.abandonNode(id)
 	if slices.ContainsFunc(m.methods(id), m.fabric) {
-		m.startTimer(m.outlive(), outliveTimer, id)
+		m.startTimer(m.outlive(id), outliveTimer, id)
 	}
 	switch {
 	case n.ManualFence != nil && m.Now-n.ManualFence.At < 2*m.conf.RingTimeout().Milliseconds():
@@ -82,6 +82,7 @@ func (m *Manager) makeVictim(id cluster.NodeID, v victim, delay time.Duration) {
 		m.awaitInquiry(id, delay)
 	case delay > 0:
 		m.startTimer(delay, fenceTimer, id)
+		m.askIfOff(id, delay)
 	default:
 		m.fence(id)
 	}
@@ -146,6 +147,10 @@ type victim struct {
 	Inquiry   Op   `json:",omitzero"`
 	// Suspected is set if the node may be running the cluster. It is fenced only if an inquiry rules that out.
 	Suspected bool `json:",omitempty"`
+	// Unreached is set while the members wait for a fence device to answer; see outageend.go.
+	Unreached bool `json:",omitempty" since:"14"`
+	// WatchdogOnly is set if the next round must not cut the power, because the node may be booting.
+	WatchdogOnly bool `json:",omitempty" since:"14"`
 }
 
 // attempt is one run of a fence agent.
@@ -173,6 +178,8 @@ func (m *Manager) delayVictims() {
 			delay := join
 			if v.AtStartup {
 				delay = m.joinDelay(id)
+			} else if m.protocol >= featureOutage {
+				delay = m.rejoinDelay()
 			}
 			m.startTimer(max(fail, delay), fenceTimer, id)
 		}

@@ -171,6 +171,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	m.freeSlot() // re-evaluate the queued operations, which chose their nodes using the old report
 	improved := filter(m.ranked, func(s *service) bool { return n.Health.fitness(s) < before.fitness(s) })
 	if slices.ContainsFunc(improved, func(s *service) bool { return before.fitness(s) >= placement.Failing }) {
+		m.noteRepair()
 		m.noteNodeFailed(ev.Node)
 		m.beginProbation(ev.Node)
 	}

@@ -20,7 +20,7 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	case !m.Quorate:
 		routine := m.Stale.ByStamp == epoch.ReadDisk
 		if m.Stale.Waits() && !routine && m.shouldRun(s) && !(m.LapsedInPlace && m.mayRunOnMember(s)) {
-			return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: m.staleProblem()}
+			return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: m.StaleProblem()}
 		}
 		return nil
 	case m.impairedCause(s) != "":

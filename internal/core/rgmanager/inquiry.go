@@ -59,6 +59,8 @@ type Inquire struct {
 	On, About cluster.NodeID
 	// Power asks for the state of the node's fence devices too, if the node itself does not answer.
 	Power bool
+	// Device asks for Inquired.DeviceAnswers.
+	Device bool
 }
 
 // Node returns the member that asks.
@@ -71,6 +73,8 @@ type Inquired struct {
 	Op      Op
 	About   cluster.NodeID
 	Finding Finding
+	// DeviceAnswers is set if a fence device has reported the state of the node.
+	DeviceAnswers bool `json:",omitempty" since:"14"`
 }
 
 func (Inquired) kind() string     { return "inquired" }
@@ -81,7 +85,13 @@ func (m *Manager) fenceAtStartup(id cluster.NodeID) {
 	v := victim{Why: reason.New(whyNeverJoined), AtStartup: true}
 	// Only with two_node can an absent node have a quorum of its own without an administrator's help.
 	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.mayRunAlone(id)
-	m.makeVictim(id, v, m.joinDelay(id))
+	// The witness's proof harms no booting node, so it need not wait for post_join_delay.
+	delay := m.joinDelay(id)
+	provable := m.protocol >= featureOutage && m.conf.HasWitness() && m.watchdogMethod(id) >= 0 && !m.node(id).Online
+	if v.WatchdogOnly = provable && m.selfFence(id) < delay; v.WatchdogOnly {
+		delay = m.rejoinDelay()
+	}
+	m.makeVictim(id, v, delay)
 }
 
 // mayRunAlone reports whether the absent node of a two_node pair may be running the cluster. Even a peer that was
@@ -101,7 +111,7 @@ func (m *Manager) inquire(id cluster.NodeID) {
 	}
 	m.awaitInquiry(id, inquiryPause)
 	v := m.node(id).Victim
-	m.do(Inquire{Op: v.Inquiry, On: m.lowestMember(), About: id, Power: v.Suspected})
+	m.do(Inquire{Op: v.Inquiry, On: m.lowestMember(), About: id, Power: v.Suspected || v.Unreached, Device: v.Unreached})
 }
 
 // awaitInquiry holds a victim back, and schedules the next inquiry about it.
@@ -116,7 +126,14 @@ func (m *Manager) awaitInquiry(id cluster.NodeID, pause time.Duration) {
 // inquired begins the fencing of a victim, unless it runs guests or the cluster, or is suspected of the latter.
 func (m *Manager) inquired(ev Inquired) {
 	v := &m.node(ev.About).Victim
-	if !m.timerRuns(inquiryTimer, ev.About) || v.Inquiry != ev.Op {
+	switch {
+	case v.Inquiry != ev.Op:
+		return
+	case !m.timerRuns(inquiryTimer, ev.About):
+		m.adjustDelay(ev)
+		return
+	case v.Unreached:
+		m.inquiredUnreached(ev)
 		return
 	}
 	v.Suspected = v.Suspected || ev.Finding == FindingRunning && m.conf.TwoNode

@@ -24,6 +24,8 @@ type Intent struct {
 	Unwatched map[string]unwatched `json:",omitempty"`
 	// Watchdogs survives a cold start too, so that a node can be fenced by its watchdog after one.
 	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
+	// OutageLimits survives a cold start for the same reason.
+	OutageLimits map[cluster.NodeID]int64 `json:",omitempty" since:"14"`
 	// Rolling is the latest rolling reboot. A cold start stops it.
 	Rolling *rollingReboot `json:",omitempty"`
 }
@@ -82,7 +84,7 @@ func (e IntentStored) String() string { return fmt.Sprintf("intent stored on %d"
 func (m *Manager) Intent() Intent {
 	i := Intent{Revision: m.RevisionToStore(), Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
 	i.Unwatched, i.Watchdogs = maps.Clone(m.Unwatched), maps.Clone(m.Watchdogs)
-	i.Rolling = m.Rolling.clone()
+	i.Rolling, i.OutageLimits = m.Rolling.clone(), maps.Clone(m.OutageLimits)
 	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
 	for _, s := range m.order {
 		if of := s.intent(); of != (serviceIntent{}) && !s.removed {
@@ -120,7 +122,7 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	}
 	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
 	m.Unwatched = maps.Clone(i.Unwatched)
-	m.Watchdogs = maps.Clone(i.Watchdogs)
+	m.Watchdogs, m.OutageLimits = maps.Clone(i.Watchdogs), maps.Clone(i.OutageLimits)
 	m.restoreRolling(i.Rolling, coldStart)
 	for id, n := range m.Nodes {
 		n.Drained = i.Drained.Has(id)

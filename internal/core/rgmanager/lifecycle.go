@@ -147,6 +147,9 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	case !from.victim():
 		n.Victim = victim{Since: m.Now}
 	}
+	if to == down {
+		m.endOutageLimit(id)
+	}
 	m.cancelEviction(id)
 	n.Restarting = n.Restarting && to != down && !to.victim()
 	n.SeenToFail = n.SeenToFail && to != down && to != dormant

@@ -261,12 +261,6 @@ func (m *Manager) apply(ev Event) {
 		m.leaving(ev)
 	case DeviceChanged:
 		m.deviceChanged(ev)
-	case IntentStored:
-		m.intentStored(ev)
-	case StoreFailed:
-		m.Tracker.StoreFailed(m.epochView(), ev.Node)
-	case DiskEpoch:
-		m.diskEpochRead(ev)
 	case Measured:
 		m.measured(ev.Node, ev.Measurement)
 	case HealthChanged:
@@ -276,8 +270,23 @@ func (m *Manager) apply(ev Event) {
 	case Elapsed:
 		m.elapsed(ev)
 	default:
+		m.applyStored(ev)
 		m.applyOtherTools(ev)
 		m.applyGuests(ev)
+	}
+}
+
+// applyStored is Manager.apply for the events about the durable state.
+func (m *Manager) applyStored(ev Event) {
+	switch ev := ev.(type) {
+	case IntentStored:
+		m.intentStored(ev)
+	case StoreFailed:
+		m.Tracker.StoreFailed(m.epochView(), ev.Node)
+	case DiskEpoch:
+		m.diskEpochRead(ev)
+	case OutageAccepted:
+		m.outageAccepted(ev)
 	}
 }
 

@@ -80,8 +80,23 @@ func TestSelfFence(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := m.selfFence(&node{Watchdog: c.watchdog}); got != c.want {
+		m.node(1).Watchdog = c.watchdog
+		if got := m.selfFence(1); got != c.want {
 			t.Errorf("%s: %v, want %v", c.fact, got, c.want)
+		}
+	}
+}
+
+func TestCleanStartWaitsForOutageTimeout(t *testing.T) {
+	for rm, trusted := range map[string]bool{`<rm/>`: true, `<rm outage_timeout="180"/>`: false} {
+		m, err := New(`<cluster name="c" config_version="1"><fence_daemon clean_start="1"/><clusternodes><clusternode name="a" nodeid="1"/>
+			<clusternode name="b" nodeid="2"/><clusternode name="c" nodeid="3"/></clusternodes>` + rm + `</cluster>`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Step(View{Quorate: true, Protocol: NewestProtocol, Online: cluster.NodeIDs{1, 2}, Members: []Member{{Node: 1}, {Node: 2}}})
+		if m.KnownDown(3) != trusted {
+			t.Errorf("with %s, the absent node counts as down: %v", rm, !trusted)
 		}
 	}
 }

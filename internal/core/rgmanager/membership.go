@@ -14,7 +14,8 @@ import (
 func (m *Manager) membership(ev View) {
 	m.interruptSwitch("the cluster membership changed")
 	m.speak(ev.Protocol)
-	m.noteJoins(ev)
+	hung := ev.Lapsed && (m.Quorate || m.protocol < featureOutage)
+	m.noteJoins(ev, hung)
 	wasQuorate, wasOnline, yield := m.Quorate, m.online(), m.splitDelay(ev)
 	defer m.noteLapse(ev, wasQuorate)
 	if !wasQuorate || ev.Lapsed {
@@ -26,7 +27,10 @@ func (m *Manager) membership(ev View) {
 	m.Ring, m.Quorate, m.LastOp = ev.Ring, ev.Quorate, max(m.LastOp, ev.LastOp)
 	m.followExpected(ev)
 	victims := m.nodesWhere((*node).victim)
-	left, joined := m.changes(ev)
+	left, joined := m.changes(ev, hung)
+	if m.protocol < featureOutage {
+		m.dropOutageLimits()
+	}
 	m.reassignWork(left)
 	m.interruptMoves(left)
 
@@ -63,11 +67,9 @@ func (m *Manager) membership(ev View) {
 		// roster, the list of members and nodes that have yet to be fenced.
 		m.intentChanged()
 	}
-	delay := m.conf.FenceDaemon.PostFailDelay
-	if len(joined) > 0 { // as in fenced, a simultaneous join selects post_join_delay
-		delay = m.conf.FenceDaemon.PostJoinDelay
-	}
+	delay := m.lossDelay(ev, len(joined) > 0)
 	if slices.ContainsFunc(joined, victims.Has) {
+		m.noteRepair()
 		m.delayVictims()
 	}
 	for _, id := range left {
@@ -104,7 +106,7 @@ func (m *Manager) followExpected(ev View) {
 
 // changes updates the node states from a view. It returns the nodes whose cmand has left and those whose
 // cmand has joined. A node whose cmand restarted is in both lists.
-func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
+func (m *Manager) changes(ev View, hung bool) (left, joined []cluster.NodeID) {
 	here := map[cluster.NodeID]Member{}
 	for _, member := range ev.Members {
 		here[member.Node] = member
@@ -128,7 +130,7 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 				m.setNodeState(id, down)
 			} else {
 				m.setNodeState(id, unknown)
-				n.SeenToFail = !clean && !ev.Lapsed
+				n.SeenToFail = !clean && !hung
 			}
 		}
 		if up && !n.isMember() {
@@ -158,7 +160,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	m.leavePowerAlone(id)
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	if m.protocol >= featureReadStamp {
-		n.Brought, n.Restored = member.Serial, false
+		n.Brought, n.Restored, n.Rebooted = member.Serial, false, n.BootID != "" && n.BootID != member.BootID
 	}
 	n.rejoin(member)
 	n.Shared.Evicted, n.Restarting = false, false
@@ -218,10 +220,11 @@ func (m *Manager) establish() {
 	}
 }
 
-// trustedOff reports whether cluster.conf exempts a missing node from startup fencing.
+// trustedOff reports whether cluster.conf exempts a missing node from startup fencing. A node that may keep its
+// services without quorum is never exempt.
 func (m *Manager) trustedOff(id cluster.NodeID) bool {
 	exempt := m.conf.FenceDaemon.CleanStart || m.conf.FenceDaemon.SkipUndefined && len(m.methods(id)) == 0
-	return exempt && !m.Maintenance.Disarmed.Has(id)
+	return exempt && !m.Maintenance.Disarmed.Has(id) && m.outageWait(id) == 0
 }
 
 // form initializes the state for a new quorum. Nothing is known about the services until every configured
@@ -230,6 +233,9 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 //
 // If `superseded` is set, the nodes that were down are fenced too (see mayBeSuperseded).
 func (m *Manager) form(superseded bool) {
+	if m.state.Formed {
+		m.noteRepair()
+	}
 	m.state.Formed = true
 	m.closeBranches()
 	m.note(0, "notice", "Quorum formed")
@@ -275,9 +281,9 @@ func (m *Manager) form(superseded bool) {
 var whyOutcomeUnknown = reason.Define("outcome-unknown", "this node lost quorum, so the result is unknown; check clustat on a node that has quorum")
 
 // forgetQuorum aborts all work after quorum is lost. If `stop` is set, every member immediately stops the
-// services that it may be running. The flag is not set in maintenance mode, or if a new quorum already
-// exists. A stop in progress on a leaving node may finish normally, because that node waits for nothing
-// else.
+// services that it may be running, unless outage_timeout applies. The flag is not set in maintenance mode, or if a
+// new quorum already exists. A stop in progress on a leaving node may finish normally, because that node waits for
+// nothing else.
 func (m *Manager) forgetQuorum(stop bool) {
 	// This result is no refusal, because the other nodes have accepted the same requests and may complete them.
 	result, why := cluster.TryAgain, reason.New(whyOutcomeUnknown)
@@ -315,7 +321,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 		}
 		m.abandon(s, result)
 		for _, id := range s.MayRun {
-			if stop && id != ending && m.node(id).isMember() {
+			if stop && id != ending && m.node(id).isMember() && !m.keepsWithoutQuorum(id) {
 				m.reportDestroyed(s, id)
 				m.do(Stop{Op: m.nextOp(), On: id, Service: s.name, Hard: true})
 			}

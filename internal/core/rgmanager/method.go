@@ -31,6 +31,10 @@ func (m *Manager) fence(id cluster.NodeID) {
 func (m *Manager) beginRound(id cluster.NodeID) {
 	v := &m.node(id).Victim
 	v.By, v.Method, v.Tried = m.memberAfter(v.By), 0, nil
+	if v.WatchdogOnly {
+		v.Method = max(0, m.watchdogMethod(id))
+	}
+	v.WatchdogOnly, v.Unreached = false, false
 	if m.FabricFenced(v.By) { // this member is itself fabric-fenced, so it must not fence the victim
 		m.roundFailed(id)
 		return
@@ -97,8 +101,8 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 func (m *Manager) fenceAction(id cluster.NodeID) Fence {
 	v := &m.node(id).Victim
 	split := slices.ContainsFunc(m.PendingPowerOns, func(r *pendingPowerOn) bool { return r.Off == v.Op })
-	return Fence{Op: v.Op, On: v.By, Victim: id, Method: v.Method, SelfFence: m.selfFence(m.node(id)), Fabric: v.Fabric, Split: split,
-		Witness: m.witnessMayEnd(id)}
+	return Fence{Op: v.Op, On: v.By, Victim: id, Method: v.Method, SelfFence: m.selfFence(id), Fabric: v.Fabric, Split: split,
+		Witness: m.witnessMayEnd(id), Outage: m.outageWait(id)}
 }
 
 // selfFencing reports whether a method waits for the victim's own watchdog.
@@ -246,7 +250,12 @@ func (m *Manager) roundFailed(id cluster.NodeID) {
 	m.note(v.By, "err", "fence %s failed", m.nodeName(id))
 	v.Attempts++
 	m.setNodeState(id, fencePending)
-	m.startTimer(max(m.conf.FenceDaemon.OverrideTime, time.Second), fenceTimer, id)
+	pause := max(m.conf.FenceDaemon.OverrideTime, time.Second)
+	if v.Unreached = m.mayShareOutage(id); v.Unreached {
+		m.awaitInquiry(id, pause)
+		return
+	}
+	m.startTimer(pause, fenceTimer, id)
 }
 
 // methodsChanged restarts the fencing of a victim after a configuration update has changed its methods. A
@@ -254,7 +263,7 @@ func (m *Manager) roundFailed(id cluster.NodeID) {
 func (m *Manager) methodsChanged(id cluster.NodeID) {
 	if slices.ContainsFunc(m.methods(id), m.fabric) {
 		m.stopTimer(outliveTimer, id)
-		m.startTimer(m.outlive(), outliveTimer, id)
+		m.startTimer(m.outlive(id), outliveTimer, id)
 	}
 	if m.node(id).State == fencing {
 		m.setNodeState(id, fencePending)

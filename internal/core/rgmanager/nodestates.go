@@ -30,11 +30,13 @@ type NodeStates struct {
 	Nodes map[cluster.NodeID]Presence `json:",omitempty"`
 	// FabricFenced holds the boot IDs of the fabric-fenced nodes.
 	FabricFenced map[cluster.NodeID]string `json:"CutOff,omitempty"`
+	// Failed lists the unfenced nodes that the members have seen fail.
+	Failed cluster.NodeIDs `json:",omitempty" since:"14"`
 }
 
 // Equal reports whether two attendances are the same.
 func (a NodeStates) Equal(b NodeStates) bool {
-	return a.Ring == b.Ring && maps.Equal(a.Nodes, b.Nodes) && maps.Equal(a.FabricFenced, b.FabricFenced)
+	return a.Ring == b.Ring && maps.Equal(a.Nodes, b.Nodes) && maps.Equal(a.FabricFenced, b.FabricFenced) && slices.Equal(a.Failed, b.Failed)
 }
 
 // LastKnown is what a starting cmand knows about its latest quorum, and about its own absence since.
@@ -54,6 +56,11 @@ func (r LastKnown) describes(ring cluster.RingID) bool {
 // wasAway reports whether more than the node's cmand has restarted.
 func (r LastKnown) wasAway() bool { return r.Crashed || r.Left || r.Rebooted }
 
+// sawFail reports whether a peer was lost without notice, before or during a restart of the node's cmand.
+func (r LastKnown) sawFail(peer cluster.NodeID) bool {
+	return !r.Rebooted && (r.NodeStates.Failed.Has(peer) || !r.wasAway() && r.NodeStates.Nodes[peer] == PresenceMember)
+}
+
 // leftRunning reports whether a peer may have continued the cluster without the node that recalls. That is
 // not the case if the node ran last and left in order, or if only its cmand has restarted. A node that recalls
 // nothing may have been reinstalled.
@@ -72,6 +79,9 @@ func (m *Manager) NodeStates() NodeStates {
 	a := NodeStates{Ring: m.Ring, Nodes: map[cluster.NodeID]Presence{}, FabricFenced: map[cluster.NodeID]string{}}
 	for _, id := range m.nodeIDs() {
 		a.Nodes[id] = m.presence(id)
+		if n := m.node(id); n.SeenToFail && n.victim() && m.protocol >= featureOutage {
+			a.Failed = a.Failed.With(id)
+		}
 		if n := m.node(id); n.down() && n.fabricFenced() {
 			a.FabricFenced[id] = n.BootID
 		}
@@ -109,11 +119,20 @@ func ChangesNodeStates(ev Event) bool {
 // keepLastKnown keeps what the members of a new cluster have stored, until they form a quorum. It drops that
 // when corosync has no quorum, because the absent nodes may then have one. With two_node they always may.
 func (m *Manager) keepLastKnown(ev View) {
+	for _, r := range ev.LastKnown {
+		for id, n := range m.allNodes {
+			n.SeenToFail = n.SeenToFail || m.protocol >= featureOutage && r.sawFail(id)
+		}
+	}
 	switch {
 	case !ev.Quorate && !m.conf.TwoNode:
 		m.LastKnown = nil
 	case ev.LastKnown != nil:
 		m.LastKnown = maps.Clone(ev.LastKnown)
+	}
+	for id, r := range m.LastKnown {
+		r.NodeStates.Failed = nil // protocol 13 lacks this field
+		m.LastKnown[id] = r
 	}
 }
 

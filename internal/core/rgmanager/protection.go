@@ -140,7 +140,7 @@ func (m *Manager) fencingRisk(id cluster.NodeID) string {
 		case len(method.Devices) == 0:
 		case m.conf.KindOf(method) == conf.FenceManual:
 			cause = "fencing of " + m.nodeName(id) + " waits for fence_ack_manual"
-		case m.selfFencing(method) && m.selfFence(m.node(id)) == 0:
+		case m.selfFencing(method) && m.selfFence(id) == 0:
 			cause = "the watchdog cannot fence " + m.nodeName(id)
 		case !ineffective.IsZero():
 			cause = ineffective.String()

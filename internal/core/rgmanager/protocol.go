@@ -18,6 +18,8 @@ const (
 	featureMiswired   = 14 // a fence method that is known not to end its node is skipped
 
 	featureQuietMaintenance = 14 // a failed migration starts no VM in maintenance mode
+	featureOutage           = 14 // outage_timeout, and the delays of fencing after an outage
+	featureKilled           = 14 // a kill by the watchdog process is no failure of the guest
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -28,10 +30,16 @@ func (m *Manager) speak(protocol int) {
 	if protocol != 0 {
 		m.protocol = protocol
 	}
+	if m.protocol < featureOutage {
+		m.RepairedAt = 0
+		for _, n := range m.allNodes {
+			n.Victim.Unreached, n.Victim.WatchdogOnly = false, false
+		}
+	}
 	if m.protocol < featureReadStamp {
 		m.Stale.ByStamp, m.Stale.Unreadable = epoch.Current, false
 		for _, n := range m.allNodes {
-			n.Brought, n.Restored = 0, false
+			n.Brought, n.Restored, n.Rebooted = 0, false, false
 		}
 	}
 }

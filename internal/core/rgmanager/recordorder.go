@@ -136,7 +136,7 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 // the node where the VM last ran or was edited. The holder created the latest generation of the record, so a
 // holder that lacks this generation has been rolled back to older state. The holder's libvirt definition then
 // stops being authoritative. An owner may only have restarted before it stored the generation, unless `had` says
-// that it has stored it before, or it has lost an earlier generation too.
+// that it has stored it before, or it has lost an earlier generation too, or its host has rebooted.
 //
 // If no node has the generation, the holder's libvirt is the best source. That does not hold if the holder has
 // gone back to an older generation. The VM then waits until an administrator chooses a copy.
@@ -151,12 +151,19 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		lacksIt := m.node(holder).isMember() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
 		lostEarlier := r.Version.Holder == ev.Node && ev.Stored[s.name].Generation < r.HolderHad
 		lostIt := holder == ev.Node && (had[s.name] || lostEarlier)
-		rolledBack := lacksIt && (s.Owner != holder || lostIt)
+		rolledBack := lacksIt && (s.Owner != holder || lostIt || holder == ev.Node && m.node(holder).Rebooted)
 		wentBack := lostIt && !ev.Stored[s.name].IsZero()
 		supersedes := len(r.Stored) > 0 || wentBack
 		if isNews && rolledBack && supersedes && r.Problem == "" {
 			m.renumber(s.name, r.Version.Term, 0, len(r.Stored) > 0)
 			s.DefinedOn = 0
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(had)) { // a VM outside cluster.conf may be added again
+		r := m.VMRecords[name]
+		lostIt := had[name] && r.Version.Holder == ev.Node && !r.Stored.Has(ev.Node)
+		if m.Services[name] == nil && lostIt && len(r.Stored) > 0 && m.protocol >= featureReadStamp {
+			m.renumber(name, r.Version.Term, 0, true)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
+var whyKilled = reason.Define("killed-by-watchdog", "the watchdog process of {0} killed the VM")
+
 // broken handles a report that a service has failed on its owner. A report that is older than the service's
 // latest operation is ignored.
 func (m *Manager) broken(ev Broken) {
@@ -29,6 +31,10 @@ func (m *Manager) broken(ev Broken) {
 		// The job was still waiting for a slot, and the service that it would move has failed.
 		m.finish(s, cluster.Failure)
 		m.later(func() { m.broken(ev) })
+		return
+	}
+	if ev.Killed && m.protocol >= featureKilled && len(s.DuplicateOn) == 0 {
+		m.begin(s, &job{Kind: restart, Origin: ev.Node, Why: reason.New(whyKilled, m.nodeName(ev.Node))})
 		return
 	}
 	if m.staysOff(s, ev) {

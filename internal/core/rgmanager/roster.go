@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/model/cluster"
@@ -51,4 +52,13 @@ func (m *Manager) missingRecords(id cluster.NodeID) (missing epoch.Missing) {
 		missing.InTransit = missing.InTransit || m.node(r.Version.Holder).isMember()
 	}
 	return missing
+}
+
+// OnlyRuns reports whether a node runs services, and all services run that should. The node then harms
+// nobody by sending no events.
+func (m *Manager) OnlyRuns(id cluster.NodeID) bool {
+	waits := func(s *service) bool {
+		return s.State != cluster.Started && s.State != cluster.Migrating && m.shouldRun(s)
+	}
+	return m.LeavesBehind(id) && !slices.ContainsFunc(m.order, waits)
 }

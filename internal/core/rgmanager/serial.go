@@ -1,6 +1,9 @@
 package rgmanager
 
 import (
+	"math"
+	"slices"
+
 	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/model/cluster"
 )
@@ -42,3 +45,18 @@ func (m *Manager) markRestored() {
 
 // Restored reports whether a member was behind the stamp when it formed its quorum.
 func (m *Manager) Restored(id cluster.NodeID) bool { return m.node(id).Restored }
+
+// syncedSerial returns the highest serial of a member that was not still joining. A joining node can have the newest
+// Intent without the newest VM records. If all members were joining, the result sets no limit.
+func (m *Manager) syncedSerial() Time {
+	var serials []Time
+	for id, n := range m.allNodes {
+		if n.isMember() && m.Roster.Of(id) != epoch.Joining {
+			serials = append(serials, max(n.Brought, n.Stored.Serial))
+		}
+	}
+	if len(serials) == 0 {
+		return math.MaxInt64
+	}
+	return slices.Max(serials)
+}

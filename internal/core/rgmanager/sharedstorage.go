@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // DLM may release the locks of a failed node only when that node cannot use them. Before a node starts
@@ -174,9 +175,29 @@ func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
 	switch n, holder := m.node(ev.Node), m.LockHolder(ev.Node); {
 	case holder == HolderUnfenced:
 		m.scheduleFencing(ev.Node, 0, reason.New(whyHoldsLocks))
-	case holder == HolderMember && ev.Evict == n.Incarnation && !m.inMaintenance():
+	case holder == HolderMember && ev.Evict == n.Incarnation && !m.inMaintenance() && m.canSpare(ev.Node):
 		m.note(ev.From, "err", "evicting %s: DLM cannot recover its locks until it is fenced", m.nodeName(ev.Node))
 		n.Shared.Evicted = true
 		m.do(Evict{On: ev.From, Victim: ev.Node})
 	}
+}
+
+// canSpare reports whether the other members keep quorum if a node is evicted. After an outage of the network, DLM
+// needs all nodes but one fenced. They are evicted one after the other, so that this one keeps its guests.
+func (m *Manager) canSpare(id cluster.NodeID) bool {
+	rest := m.nodesWhere(func(n *node) bool { return n.isMember() && !n.Shared.Evicted }).Without(id)
+	return !m.ridesOutages() || m.tally(m.conf, rest).Enough()
+}
+
+// locksForbid returns why an update must wait, or "". A node resets itself for its DLM locks only if it knows that
+// it has a fence_watchdog method.
+func (m *Manager) locksForbid(next *conf.Config) string {
+	for _, after := range next.Nodes {
+		n, before := m.node(after.ID), m.conf.NodeByID(after.ID)
+		gainsWatchdog := before != nil && next.ReliesOnWatchdog(after) && !m.conf.ReliesOnWatchdog(*before)
+		if gainsWatchdog && !n.isMember() && !n.down() && m.anyNode((*node).runsDLM) && m.protocol >= featureOutage {
+			return fmt.Sprintf("Cannot give %s a fence_watchdog method while it is absent and may hold DLM locks. Fence it first.", after.Name)
+		}
+	}
+	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -80,8 +81,9 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 	if fabricFenced {
 		m.note(local, "err", "%s cannot run services: %s", m.nodeName(local), m.node(local).Problem)
 	}
+	mustStop := !m.Quorate && !m.ridesOutages() && m.Stale.ByStamp != epoch.ReadDisk
 	for _, s := range m.order {
-		if fabricFenced || !m.Quorate && s.MayRun.Has(local) {
+		if fabricFenced || mustStop && s.MayRun.Has(local) {
 			m.do(Stop{On: local, Service: s.name, Hard: true})
 		}
 	}

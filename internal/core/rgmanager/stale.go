@@ -114,12 +114,15 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 func (m *Manager) mayBeStale(latest uint64, forming bool) bool {
 	v := m.epochView()
 	v.AlwaysReadsStamp = forming && m.protocol >= featureReadStamp
+	if v.AlwaysReadsStamp {
+		v.Serial = min(v.Serial, m.syncedSerial())
+	}
 	verdict := m.Tracker.Prove(v, latest)
 	switch verdict {
 	case epoch.Unproven:
 		m.warnStale(m.unprovenWarning())
 	case epoch.Wait:
-		m.warnStale("waiting: " + m.staleProblem())
+		m.warnStale("waiting: " + m.StaleProblem())
 	}
 	return verdict == epoch.ReadDisk || verdict == epoch.Wait
 }
@@ -141,9 +144,9 @@ func (m *Manager) warnStale(text string) {
 	m.addHistory(cluster.Entry{What: "quorum", Result: cluster.Warning, Reason: text})
 }
 
-// staleProblem explains why the members are waiting, and what the administrator can do. It
+// StaleProblem explains why the members are waiting, and what the administrator can do. It
 // returns "" if they are not waiting.
-func (m *Manager) staleProblem() string {
+func (m *Manager) StaleProblem() string {
 	switch {
 	case m.Stale.ByStamp == epoch.ReadDisk:
 		return fmt.Sprintf("the members are reading the quorum disk; if it does not answer within %v, they continue without it", m.conf.QuorumDisk.Lease)

@@ -66,6 +66,10 @@ type state struct {
 	Unwatched map[string]unwatched `json:",omitempty"`
 	// Watchdogs holds the latest watchdog timeout of each node that has one, in milliseconds.
 	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
+	// OutageLimits holds the timing.Outage.Limit of each node that has been a member with one, in milliseconds.
+	OutageLimits map[cluster.NodeID]int64 `json:",omitempty" since:"14"`
+	// RepairedAt is when a fault last ended that may have hit all nodes.
+	RepairedAt Time `json:",omitempty" since:"14"`
 	// LastKnown holds what the members of a new cluster have stored, until their first quorum forms.
 	LastKnown map[cluster.NodeID]LastKnown `json:"Recalled,omitempty"`
 	// RecordKeys has the keys with which records are encrypted for the members.
@@ -143,6 +147,8 @@ type node struct {
 	// Brought is the Member.Serial with which the node has joined. Restored is set if the stamp was ahead of that.
 	Brought  Time `json:",omitempty" since:"14"`
 	Restored bool `json:",omitempty" since:"14"`
+	// Rebooted is set if the node has booted between its latest two joins.
+	Rebooted bool `json:",omitempty" since:"14"`
 	// Drain holds the drain or undrain requests for the node that have not been answered yet.
 	Drain *drain `json:",omitempty"`
 

@@ -39,7 +39,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		member(n.ID, n.Name, true)
 	}
 	if i := slices.IndexFunc(st.Members, func(o cluster.Member) bool { return o.Local }); i >= 0 && m.Stale.Waits() {
-		st.Members[i].Problem = m.staleProblem()
+		st.Members[i].Problem = m.StaleProblem()
 	}
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)

@@ -17,12 +17,15 @@ var whyWatchdogUnstored = reason.Define("watchdog-unstored", "its watchdog has c
 // selfFence returns the time after which a lost node's watchdog is certain to have reset it. It returns 0 in
 // a two-node cluster, and if the node has reported no armed watchdog; the node may then never reset
 // (docs/dev/rhcs/fencing-quorum.md, "Self-fencing and watchdogs").
-func (m *Manager) selfFence(n *node) time.Duration {
-	if n.Watchdog == 0 || m.conf.TwoNode {
+func (m *Manager) selfFence(id cluster.NodeID) time.Duration {
+	n := m.node(id)
+	if !m.hasWatchdog(n) {
 		return 0
 	}
-	return m.Timeouts().Watchdog + time.Duration(n.Watchdog)*time.Millisecond
+	return max(m.Timeouts().Watchdog+time.Duration(n.Watchdog)*time.Millisecond, m.outageWait(id))
 }
+
+func (m *Manager) hasWatchdog(n *node) bool { return n.Watchdog != 0 && !m.conf.TwoNode }
 
 // watchdogKeepsLocks reports whether a victim may keep its DLM locks after its watchdog's deadline. The protocol
 // describes only the members. A victim of release 0.5 is known by its timeout, which was not stored.

@@ -65,7 +65,7 @@ func TestWatchdogOfUnseenLockHolder(t *testing.T) {
 	earlier.view(1, 2, 3)
 	c.restoreIntent(earlier.Intent(), true)
 	c.view(1, 2)
-	if why := c.ineffective(c.methods(3)[0], 3, 1); c.selfFence(c.node(3)) == 0 || !why.IsZero() {
+	if why := c.ineffective(c.methods(3)[0], 3, 1); c.selfFence(3) == 0 || !why.IsZero() {
 		t.Errorf("the stored watchdog cannot fence node3: %v", why)
 	}
 }

@@ -12,7 +12,7 @@ import (
 func (m *Manager) watchdogMethod(id cluster.NodeID) int {
 	n := m.node(id)
 	return slices.IndexFunc(m.methods(id), func(method conf.FenceMethod) bool {
-		return len(method.Devices) == 1 && m.selfFencing(method) && m.selfFence(n) > 0 && m.ineffective(method, id, n.Victim.By).IsZero()
+		return len(method.Devices) == 1 && m.selfFencing(method) && m.selfFence(id) > 0 && m.ineffective(method, id, n.Victim.By).IsZero()
 	})
 }
 
@@ -35,4 +35,14 @@ func (m *Manager) witnessed(id cluster.NodeID) {
 		method := m.methods(id)[i]
 		m.attempted(id, cluster.Attempt{Method: method.Name, Device: method.Devices[0].Name, Agent: "fence_watchdog"}, reason.Reason{})
 	}
+}
+
+// SoleIn returns the sequence number of the membership if the only member's claim on the witness should never expire,
+// and otherwise 0. Its guests then outlast any outage of the storage. During a rolling reboot, the returning peer must
+// be able to take over by itself.
+func (m *Manager) SoleIn() uint64 {
+	if m.Quorate && m.anyNode((*node).down) && m.Rolling.active() == nil {
+		return m.Ring.Seq
+	}
+	return 0
 }

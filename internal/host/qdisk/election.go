@@ -103,6 +103,7 @@ type Election struct {
 	ahead      Set           // nodes that have begun a newer epoch (a new quorum) in a ring without this node
 	yieldUntil time.Duration // this node makes no claim before this time
 	quorateIn  uint64        // see SetQuorateIn
+	soleIn     uint64        // see SetSoleIn
 }
 
 // NewElection returns the state of a node that has not read the disk yet.
@@ -267,9 +268,7 @@ func (e *Election) tryClaim(now time.Duration) {
 	switch rivals := e.rivals(now) | e.movedOn(); {
 	case !e.fit(), now < e.yieldUntil, e.apart != 0:
 	case e.Awaited().Node != 0:
-		id := e.Awaited().Node
-		e.reason = fmt.Sprintf("node %d had the vote and is silent; this node waits %v, or until a fence device reports that node off",
-			id, e.voteLifetime(&e.peers[id]).Round(time.Second))
+		e.reason = e.describeAwaited(e.Awaited().Node)
 	case rivals != 0:
 		e.reason = fmt.Sprintf("the votes are claimed by %s, outside this partition", nodeList(rivals))
 	case joined || now-e.firstRead >= e.silence():

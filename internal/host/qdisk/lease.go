@@ -29,10 +29,16 @@ func (e *Election) longestLease() time.Duration { return max(e.set.Lease, e.set.
 func (e *Election) offerLease(now time.Duration) {
 	e.offered = e.lease()
 	if alone := e.holding && e.ring.Members == SetOf(e.set.Local); alone && e.set.Witness && e.pairKnowsTerms() {
-		e.offered = e.set.LoneLease
+		if e.offered = e.set.LoneLease; e.soleIn != 0 && e.soleIn == e.ring.Seq {
+			e.offered = timing.Forever
+		}
 	}
 	e.expires = min(e.expires, now+e.offered)
 }
+
+// SetSoleIn records the sequence number of the ring in which cmand knows that the peer is down, or 0. The claim does
+// not expire in that ring.
+func (e *Election) SetSoleIn(ring uint64) { e.soleIn = ring }
 
 // pairKnowsTerms reports whether the cluster is a pair whose other node reads Terms.
 func (e *Election) pairKnowsTerms() bool {
@@ -61,14 +67,27 @@ type SilentClaim struct {
 	Beat uint64
 }
 
-// Awaited returns the silent claim for whose lease a node with a witness waits, if there is one.
+// Awaited returns the silent claim for whose lease this node waits, if there is one.
 func (e *Election) Awaited() SilentClaim {
 	for _, id := range (e.others() &^ e.ring.Members).IDs() {
-		if p := &e.peers[id]; e.set.Witness && !p.corrupt && e.mayVote(p) && p.silent > e.silence() {
+		if p := &e.peers[id]; !p.corrupt && e.mayVote(p) && p.silent > e.silence() {
 			return SilentClaim{id, p.Beat}
 		}
 	}
 	return SilentClaim{}
+}
+
+// describeAwaited says until when this node waits for a silent claim.
+func (e *Election) describeAwaited(id cluster.NodeID) string {
+	p := &e.peers[id]
+	if p.Lease >= timing.Forever {
+		return fmt.Sprintf("node %d ran the cluster alone and is silent; this node waits until a fence device reports that node off", id)
+	}
+	text := fmt.Sprintf("node %d had the vote and is silent; this node waits %v", id, e.voteLifetime(p).Round(time.Second))
+	if e.set.Witness {
+		text += ", or until a fence device reports that node off"
+	}
+	return text
 }
 
 // PoweredOff ends the wait for a claim whose node was found to be off after Awaited had returned it.

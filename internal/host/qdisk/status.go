@@ -60,7 +60,7 @@ func (e *Election) visible() Set {
 // Status returns the parts of the quorum device's status that the election knows.
 func (e *Election) Status() cluster.QuorumDevice {
 	return cluster.QuorumDevice{Kind: cluster.DeviceDisk, Votes: e.set.Votes, Problem: e.problem(), Decision: e.decision,
-		Disk: &cluster.DiskStatus{State: e.state().String(), Master: e.masterID(), Visible: e.visible().IDs(),
+		Disk: &cluster.DiskStatus{State: e.state().String(), Master: e.masterID(), Visible: e.visible().IDs(), Awaited: e.Awaited().Node,
 			Score: e.score.Points, MinScore: e.set.MinScore, MaxScore: e.set.MaxScore()}}
 }
 

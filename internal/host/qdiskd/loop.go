@@ -236,6 +236,7 @@ func (l *loop) handle(r request) {
 	}
 	if r.Rank != nil {
 		l.rank = *r.Rank
+		l.election.SetSoleIn(r.SoleIn)
 	}
 	l.election.PoweredOff(r.Off)
 	switch {
@@ -338,6 +339,9 @@ func (l *loop) status() cluster.QuorumDevice {
 		if l.set.Witness {
 			s.Problem += "; run ccs --setwitness"
 		}
+	}
+	if l.last.blocking && s.Problem == "" {
+		s.Problem = "it " + qdisk.BlockingProblem + "; move it with ccs --setwitness PATH"
 	}
 	s.Problem = cmp.Or(l.ioProblem(), s.Problem)
 	s.Disk.Path, s.Disk.Latency, s.Disk.Errors = l.last.path, l.latency().Milliseconds(), l.errors

@@ -27,6 +27,8 @@ type request struct {
 	QuorateIn uint64 `json:",omitempty"`
 	// Rank is nil while cmand does not know it, as after a restart.
 	Rank *cluster.SplitRank `json:",omitempty"`
+	// SoleIn is for qdisk.Election.SetSoleIn. It is valid together with Rank.
+	SoleIn uint64 `json:",omitempty"`
 	// Off is a claim from an earlier reply whose node is powered off.
 	Off qdisk.SilentClaim `json:",omitzero"`
 

@@ -41,6 +41,7 @@ type Supervisor struct {
 	serial        atomic.Int64
 	outdated      atomic.Bool
 	quorateIn     atomic.Uint64
+	soleIn        atomic.Uint64
 	rank          atomic.Value // cluster.SplitRank
 	off           atomic.Value // qdisk.SilentClaim
 	checkingPower atomic.Bool
@@ -140,7 +141,7 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 		r.Serial = s.serial.Load()
 		r.Off, _ = s.off.Load().(qdisk.SilentClaim)
 		if rank, known := s.rank.Load().(cluster.SplitRank); known {
-			r.Rank = &rank
+			r.Rank, r.SoleIn = &rank, s.soleIn.Load()
 		}
 		a, err := ask(ctx, s.Dir.socket(), r)
 		if err == nil || a.Error != "" || s.disk() == nil {
@@ -170,7 +171,9 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 	if err != nil {
 		return &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: q.Name(), Votes: q.Votes, Problem: fmt.Sprintf("%v; see %s", err, LogFile)}
 	}
-	s.checkPower(a.Awaited)
+	if q.Witness {
+		s.checkPower(a.Awaited)
+	}
 	return &a.Status
 }
 

@@ -16,8 +16,23 @@ const (
 	powerPause = 10 * time.Second
 )
 
-// SetRank records this node's rank in a split. The next request passes it on to the process.
-func (s *Supervisor) SetRank(rank cluster.SplitRank) { s.rank.Store(rank) }
+// SetRank records this node's rank in a split, and the argument of qdisk.Election.SetSoleIn. The next request passes
+// them on to the process.
+func (s *Supervisor) SetRank(rank cluster.SplitRank, soleIn uint64) {
+	s.soleIn.Store(soleIn)
+	s.rank.Store(rank)
+}
+
+// EndClaim ends the wait for the silent claim of a node that an administrator has found to be off. It reports whether
+// there was such a wait.
+func (s *Supervisor) EndClaim(ctx context.Context, node cluster.NodeID) bool {
+	a, err := s.ask(ctx, false)
+	if err != nil || a.Awaited.Node != node {
+		return false
+	}
+	s.off.Store(a.Awaited)
+	return true
+}
 
 // AwaitEnded waits until the witness shows that a node's watchdog has ended its workloads. It returns an error
 // only when ctx ends.

@@ -132,6 +132,10 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 	if c.isOldCopy(name, d, l) {
 		return l
 	}
+	if l.Unmounted != "" && r.missing != "" {
+		c.add(n, r.missing, "mount "+quote(l.Unmounted), "%s is missing, because %s is not mounted", d.Path(), l.Unmounted)
+		return l
+	}
 	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, missingRemedy(d.Path())) {
 		return l
 	}

@@ -50,7 +50,9 @@ func (t Target) String() string {
 
 // Location describes the storage that a disk depends on.
 type Location struct {
-	Targets []Target
+	// Unmounted is the mount point in fstab whose absence explains Err, or "".
+	Unmounted string
+	Targets   []Target
 	// Err is an *Outage, or the error from looking up the disk's path.
 	Err error
 	// Readable is set if the disk's path exists and may be opened. For a volume that cmand activates only

@@ -36,6 +36,9 @@ func (fileDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locatio
 	l := Location{Err: file.err, Readable: file.err == nil}
 	missing := errors.Is(file.err, fs.ErrNotExist) || errors.Is(file.err, unix.ENOTDIR)
 	special := l.Readable && file.mode != unix.S_IFREG && file.mode != unix.S_IFDIR
+	if missing {
+		l.Unmounted = mounts.Missing(s.Root, d.Path())
+	}
 	if missing || special || file.mount.Point == "" {
 		return l, true
 	}

@@ -112,6 +112,19 @@ func (j *judge) decideLeases(now, end, deviceTimeout time.Duration, seen scanRes
 	return leaseVerdict{lapsed: true, reboot: now-j.unleased >= deviceTimeout*2/3}
 }
 
+// decideAll returns both verdicts. `kept` is the time that Leases.Keep has set, or 0. Nothing is ended before that time.
+// If the timeout T has expired by then, the other nodes wait only for the device, as at the end of a lease.
+func (j *judge) decideAll(now, leased, kept, deviceTimeout time.Duration, seen scanResult) (verdict, leaseVerdict) {
+	v := j.decide(now, seen)
+	if kept != 0 {
+		leased = max(kept, min(leased, max(j.fed+j.timeout, j.grace)))
+	}
+	if now < kept {
+		v, j.overdueSince, j.runs = verdict{pet: true}, 0, 0
+	}
+	return v, j.decideLeases(now, leased, deviceTimeout, seen)
+}
+
 // Orders combines the verdicts on the keepalives and on the leases.
 type Orders struct {
 	PetUntil     time.Duration // the watchdog device gets no keepalive after this time
@@ -137,9 +150,9 @@ type Judge struct {
 
 // Facts are the inputs of a Judge. The scan that finds Runs takes no time.
 type Facts struct {
-	Now, Fed, LeaseEnd     time.Duration
-	Timeout, DeviceTimeout time.Duration
-	Runs                   bool
+	Now, Fed, LeaseEnd, Kept time.Duration
+	Timeout, DeviceTimeout   time.Duration
+	Runs                     bool
 }
 
 // Decide must be called at least once a second.
@@ -147,6 +160,7 @@ func (j *Judge) Decide(f Facts) Orders {
 	j.judge.timeout = f.Timeout
 	j.judge.feed(f.Fed)
 	seen := scanResult{at: f.Now, runs: f.Runs}
-	j.orders = combine(j.judge.decide(f.Now, seen), j.judge.decideLeases(f.Now, f.LeaseEnd, f.DeviceTimeout, seen), j.orders.Reboot)
+	v, l := j.judge.decideAll(f.Now, f.LeaseEnd, f.Kept, f.DeviceTimeout, seen)
+	j.orders = combine(v, l, j.orders.Reboot)
 	return j.orders
 }

@@ -27,6 +27,24 @@ func noteKill(socket, vm string) error {
 	return os.WriteFile(filepath.Join(killsDir(socket), url.PathEscape(vm)), []byte(killFormat), 0o600)
 }
 
+// noteTime is how long a kill waits for its file.
+const noteTime = 10 * time.Millisecond
+
+// announceKill writes a VM's file before the kill, so that cmand does not take the loss for a crash.
+func (p *process) announceKill(vm string) {
+	noted := make(chan struct{})
+	go func() {
+		defer close(noted)
+		if err := noteKill(p.o.Socket, vm); err != nil {
+			p.queueLog(p.o.Warn, "cannot note the kill for the history", "vm", vm, "err", err)
+		}
+	}()
+	select {
+	case <-noted:
+	case <-time.After(noteTime):
+	}
+}
+
 // TakeKills returns the VMs that the watchdog process with this socket has killed since the previous call.
 func TakeKills(socket string) (kills []Kill) {
 	files, _ := os.ReadDir(killsDir(socket)) // the directory exists only after a kill

@@ -15,7 +15,7 @@ import (
 // leasesFormat is the version of leasePage.
 const leasesFormat = 1
 
-// Leases is a page of memory that the watchdog process of a pair shares with qdiskd. It outlives both processes,
+// Leases is a page of memory that the watchdog process shares with cmand and qdiskd. It outlives these processes,
 // and no access to it blocks. Its times are values of Uptime.
 type Leases struct{ page *leasePage }
 
@@ -25,6 +25,10 @@ type leasePage struct {
 	ring    atomic.Int64 // end of the ring lease
 
 	ringLease, device atomic.Int64 // see Leases.Enforced
+
+	// Release 0.6 has a shorter page.
+	kept     atomic.Int64 // see Leases.Keep; cmand writes it
+	reliedOn atomic.Int64 // 1 once the node has had a fence_watchdog method
 }
 
 // OpenLeases maps the page of the given run directory, which must be emptied at boot.
@@ -53,6 +57,21 @@ func (l Leases) Witness() time.Duration { return time.Duration(l.page.witness.Lo
 
 // SetWitness sets the end of the lease on the witness.
 func (l Leases) SetWitness(until time.Duration) { l.page.witness.Store(int64(until)) }
+
+// Keep lets the node's workloads run until that time, even without keepalives and without the other leases.
+func (l Leases) Keep(until time.Time) {
+	now := Uptime() // it is read first, so that a stall shortens the time
+	l.page.kept.Store(int64(now + time.Until(until)))
+}
+
+// Kept returns the rest of the time that Keep has set. The result is false if Keep was never called.
+func (l Leases) Kept() (left time.Duration, set bool) {
+	if l.page == nil {
+		return 0, false
+	}
+	until := time.Duration(l.page.kept.Load())
+	return until - Uptime(), until != 0
+}
 
 // Enforced returns the length of the ring lease and the timeout of the watchdog device. Both are 0 unless the
 // watchdog process enforces the leases.

@@ -116,6 +116,7 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 		p.feeder, c.superseded = c, false
 		p.judge.timeout, p.judge.suspended = config.Timeout, config.Suspended
 		p.setRingLease(config.RingLease)
+		p.noteReliance(!config.NoMethod)
 		p.names = append([]string{}, config.VMs...)
 		p.serviceDir.Store(&config.Services)
 		slices.Sort(p.names)

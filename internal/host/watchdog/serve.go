@@ -57,6 +57,7 @@ type process struct {
 	serviceDir atomic.Pointer[string] // directory that lists the running services (Config.Services); nil while not configured
 	device     atomic.Pointer[device] // nil if no device is open
 	hadDevice  atomic.Bool            // a device has been open, so the other nodes may rely on this process
+	reliedOn   atomic.Bool            // the node has, or has had since its boot, a fence_watchdog method
 	change     sync.Mutex             // serializes opening and closing the device, which can be slow
 	devices    devices
 	noted      string // last logged error from opening the device
@@ -136,7 +137,11 @@ func (p *process) loop(ctx context.Context) error {
 		if p.names != nil {
 			now := monotonic() // it is read first, so that a stall shortens the lease
 			leased := now + p.leaseLeft()
-			p.act(p.judge.decide(now, p.seen), p.judge.decideLeases(now, leased, p.deviceTimeout(), p.seen))
+			var kept time.Duration
+			if left, set := p.leases.Kept(); set {
+				kept = now + left
+			}
+			p.act(p.judge.decideAll(now, leased, kept, p.deviceTimeout(), p.seen))
 		}
 	}
 }
@@ -167,14 +172,14 @@ func (p *process) act(v verdict, l leaseVerdict) {
 	if v.reboot && !p.rebooting {
 		p.rebooting = true
 		why := "a VM, service or DLM lockspace may still be running after inquorate_timeout; rebooting this node"
-		if l.reboot {
+		if l.reboot && !v.kill {
 			why = "a VM, service or DLM lockspace may still be running without the peer and the witness; rebooting this node"
 		}
 		p.queueLog(p.o.Warn, why, "since_keepalive", p.unfed())
 		go p.end()
 	}
 	newlyLapsed := !p.lapsed.Swap(l.lapsed) && l.lapsed
-	if newlyLapsed {
+	if newlyLapsed && !v.kill {
 		p.queueLog(p.o.Warn, "this node has lost both its peer and the witness; killing any local VMs")
 	}
 	if !v.reboot {
@@ -258,16 +263,14 @@ func (p *process) looker() {
 			if !p.mustKill() { // the verdict may have changed during a slow scan
 				break
 			}
+			if !q.logged {
+				p.announceKill(q.name)
+			}
 			kerr := p.o.processes.end(q)
 			if kerr != nil {
 				p.queueLog(p.o.Warn, "cannot kill VM", "vm", q.name, "pid", q.pid, "err", kerr)
 			} else if !q.logged {
 				p.queueLog(p.o.Warn, "killing VM", "vm", q.name, "pid", q.pid)
-				go func() {
-					if err := noteKill(p.o.Socket, q.name); err != nil {
-						p.queueLog(p.o.Warn, "cannot note the kill for the history", "vm", q.name, "err", err)
-					}
-				}()
 			}
 			q.logged = true
 		}

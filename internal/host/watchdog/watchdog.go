@@ -12,6 +12,8 @@
 // In a pair with a witness, the process also enforces two [Leases], which need no cmand. Once both have expired, it
 // kills the VMs, and writes to the device only while a scan shows that nothing runs. Thus nothing is running W later.
 //
+// With outage_timeout, cmand sets a time before which the process ends nothing ([Leases.Keep]).
+//
 // [Serve] runs the process, and [Client] is cmand's connection to the process. The process outlives cmand, so
 // killing cmand has no effect if cmand is restarted and sends keepalives again within T/2. During an announced
 // restart, a stand-in of cmand is the client. The decision logic
@@ -43,6 +45,8 @@ type Config struct {
 	DeviceTimeout time.Duration `json:"device_timeout"`
 	// RingLease is timing.RingLease, or 0 if the process must not enforce the Leases.
 	RingLease time.Duration `json:"ring_lease,omitempty"`
+	// NoMethod is set if the node has no fence_watchdog method.
+	NoMethod bool `json:"no_method,omitempty"`
 }
 
 // Armed describes the protection that the watchdog process provides after Configure.
@@ -56,7 +60,8 @@ type Armed struct {
 	Pretimeout time.Duration `json:"pretimeout,omitempty"`
 	// Unfed is the time since the last keepalive while Expire withholds them, and otherwise 0.
 	Unfed time.Duration `json:"unfed,omitempty"`
-	// Verifies reports whether the process asks the driver what it will do. A process of release 0.6 does not.
+	// Verifies reports whether the process asks the driver what it will do, and knows Leases.Keep. A process of
+	// release 0.6 does neither.
 	Verifies bool `json:"verifies,omitempty"`
 	// DeviceTimeout is the timeout that the driver applied, or 0 without a device.
 	DeviceTimeout time.Duration `json:"device_timeout"`

@@ -30,6 +30,9 @@ type SplitDecision struct {
 
 // DiskStatus is the part of QuorumDevice that only a quorum disk has.
 type DiskStatus struct {
+	// Awaited is the silent node whose claim keeps this node from voting, or 0.
+	Awaited NodeID `json:"awaited,omitempty"`
+
 	Path       string            `json:"path"`    // empty if the disk was not found
 	State      string            `json:"state"`   // None, Initializing, Running or Master
 	Master     NodeID            `json:"master"`  // 0 if there is no master

@@ -29,6 +29,10 @@ type Status struct {
 	Manager Manager `json:"manager"`
 	// Fencing lists the nodes that are being fenced, sorted by id.
 	Fencing []Fencing `json:"fencing,omitempty"`
+	// Waiting says why this node has no quorum, and how to end that. It is empty with quorum.
+	Waiting string `json:"waiting,omitempty"`
+	// OutageProblem says why a configured outage_timeout is not in effect on this node.
+	OutageProblem string `json:"outage_problem,omitempty"`
 	// Violations lists the anti-affinity groups whose services share a node.
 	Violations []Violation `json:"anti_affinity_violations,omitempty"`
 	// Balance is nil while balancing by load is off, and without quorum.
@@ -189,6 +193,8 @@ type Fencing struct {
 	Since     int64  `json:"since"`    // seconds since the epoch
 	Attempts  int    `json:"attempts"` // number of failed passes through all of the node's fence methods
 	LastError string `json:"last_error,omitempty"`
+	// Waiting says what delays the fencing, until when, and how to end the wait.
+	Waiting string `json:"waiting,omitempty"`
 	// Running is set while the latest inquiry has found the node running. fence_ack_manual is then refused.
 	Running bool `json:"running,omitempty"`
 	// Tried lists the fence agent runs of the latest pass through the node's fence methods, oldest first,

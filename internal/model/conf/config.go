@@ -50,6 +50,8 @@ type Config struct {
 	// InquorateTimeout is <rm inquorate_timeout>, a Fangnetz extension. A node that still runs a VM this
 	// long after losing quorum resets itself. The default is 60 s.
 	InquorateTimeout time.Duration
+	// OutageTimeout is <rm outage_timeout>, a Fangnetz extension: how long a node keeps its services without quorum.
+	OutageTimeout time.Duration
 	// WatchdogTimeout is <rm watchdog_timeout>, a Fangnetz extension: the timeout of the watchdog device.
 	WatchdogTimeout time.Duration
 

@@ -20,6 +20,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	}
 	r.ticks(rm, "status_poll_interval", time.Second, 1, &c.StatusPollInterval)
 	r.ticks(rm, "inquorate_timeout", time.Second, 10, &c.InquorateTimeout)
+	r.outageTimeout(rm, c)
 	r.watchdogTimeout(rm, c)
 	if r.flag(rm, "disabled", &c.Disabled); c.Disabled {
 		r.warn(rm, "disabled", "the resource manager is disabled: no service is started or recovered until you remove the attribute")

@@ -157,6 +157,7 @@ var rmRules = []Rule{
 			{"log_level", Number, "", "", "Lowest syslog priority in rgmanager's log, from 0 (emerg) to 7 (debug). Overrides the logging element.", RHCS},
 			{"log_facility", Text, "", "", "Syslog facility of rgmanager's log. Overrides the logging element.", RHCS},
 			{"inquorate_timeout", Number, "s", "60", "Time after quorum loss at which a node that still runs a VM resets itself. VMs that libvirt has not stopped are killed after half of this time.", Extension},
+			{"outage_timeout", Number, "s", "0", "How long a node keeps its VMs and services without quorum, up to 3600. Watchdog and fabric fencing wait for it.", Extension},
 			{"watchdog_timeout", Number, "s", "10", "Timeout of the watchdog device, from 2 to 10. With a witness, the recovery after a loss of power waits for it.", Extension},
 			{"max_starts", Number, "VMs", "4", "Maximum concurrent starts per node.", Extension},
 			{"max_stops", Number, "VMs", "8", "Maximum concurrent stops per node.", Extension},

@@ -43,7 +43,7 @@ func (d *Document) summaries() []summary {
 	}
 	all = append(all, section(rm, "rm", property{key: "status_poll_interval", value: sec(c.StatusPollInterval)},
 		property{key: "inquorate_timeout", value: sec(c.InquorateTimeout)}, property{key: "max_starts", value: strconv.Itoa(c.Limits.Starts)}, property{key: "max_stops", value: strconv.Itoa(c.Limits.Stops)},
-		property{key: "watchdog_timeout", value: sec(c.WatchdogTimeout)}, property{key: "max_migrations", value: strconv.Itoa(c.Limits.Migrations)},
+		property{key: "outage_timeout", value: sec(c.OutageTimeout)}, property{key: "watchdog_timeout", value: sec(c.WatchdogTimeout)}, property{key: "max_migrations", value: strconv.Itoa(c.Limits.Migrations)},
 		property{key: "central_processing", value: bit(c.CentralProcessing)},
 		property{key: "disabled", value: bit(c.Disabled)}, property{key: "remember_state", value: bit(c.RememberState)},
 		property{key: "placement", value: c.Placement.policyText()}, property{key: "memory_reserve", value: c.Placement.reserveText()},

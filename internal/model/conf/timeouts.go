@@ -12,7 +12,31 @@ import (
 func (c *Config) Timing() timing.Settings {
 	device := c.Device()
 	return timing.Settings{Nodes: len(c.Nodes), Token: c.Totem.Token, Consensus: c.Totem.Consensus, Inquorate: c.InquorateTimeout,
-		Device: max(device.Timeout, device.SyncTimeout), Stall: c.DiskStall()}
+		Outage: c.OutageTimeout, Device: max(device.Timeout, device.SyncTimeout), Stall: c.DiskStall()}
+}
+
+// maxOutageTimeout is the highest <rm outage_timeout>.
+const maxOutageTimeout = time.Hour
+
+// outageTimeout reads <rm outage_timeout>.
+func (r *reader) outageTimeout(rm *etree.Element, c *Config) {
+	if r.wholeSeconds(rm, "outage_timeout", &c.OutageTimeout); c.OutageTimeout > maxOutageTimeout {
+		r.fault(Unpushable, rm, "outage_timeout", "outage_timeout %.0f is ignored: expected 0 to %.0f seconds", c.OutageTimeout.Seconds(), maxOutageTimeout.Seconds())
+		c.OutageTimeout = 0
+	}
+}
+
+// Outage returns the deadlines that follow from outage_timeout.
+func (c *Config) Outage() timing.Outage { return timing.DeriveOutage(c.Timing(), c.HasServiceTrees()) }
+
+// HasServiceTrees reports whether there is a <service>.
+func (c *Config) HasServiceTrees() bool {
+	for i := range c.Services {
+		if c.Services[i].VM == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // RingTimeout returns how soon after successful fencing the fenced node must have left the corosync

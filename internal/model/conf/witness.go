@@ -42,8 +42,12 @@ func (r *reader) watchdogTimeout(rm *etree.Element, c *Config) {
 
 // WatchdogPromise is timing.DeviceAllowance for a device with that timeout.
 func (c *Config) WatchdogPromise(device time.Duration) time.Duration {
-	if !c.HasWitness() {
-		return timing.DeviceAllowance(device, 0)
+	allowed := timing.DeviceAllowance(device, 0)
+	if c.HasWitness() {
+		allowed = timing.DeviceAllowance(device, min(c.QuorumDisk.Lease, c.QuorumDisk.RingLease))
 	}
-	return timing.DeviceAllowance(device, min(c.QuorumDisk.Lease, c.QuorumDisk.RingLease))
+	if limit := c.Outage().Limit; limit > 0 {
+		return min(allowed, timing.OutageWait(limit, device)-limit)
+	}
+	return allowed
 }

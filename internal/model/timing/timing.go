@@ -45,6 +45,7 @@ type Settings struct {
 	Token     time.Duration // corosync uses it unchanged, because cmand sets token_coefficient to 0
 	Consensus time.Duration // 0 means the default
 	Inquorate time.Duration // <rm inquorate_timeout>
+	Outage    time.Duration // <rm outage_timeout>
 	Device    time.Duration // how long a quorum device can delay a new membership, or keep an outdated vote
 	Stall     time.Duration // how long a stalled quorum disk can delay a new membership, if that exceeds Device
 }

@@ -8,8 +8,10 @@ import "time"
 const (
 	// DeviceTimeout is the default and the longest timeout that cmand sets on a watchdog device.
 	DeviceTimeout = 10 * time.Second
-	// StorageRestart is the longest outage of the shared storage through which a lone node keeps its guests.
+	// StorageRestart is the time that a restart of the shared storage may take.
 	StorageRestart = 120 * time.Second
+	// Forever is the lease of a node whose peer has left or has been fenced.
+	Forever = 100 * 365 * 24 * time.Hour
 	// ResetMargin allows for the last keepalive that is on its way to the watchdog device, and for the reset itself.
 	ResetMargin = 500 * time.Millisecond
 
@@ -27,8 +29,8 @@ func RingLease(s Settings, witnessLease time.Duration) time.Duration {
 // RingEcho returns the interval at which a node renews its RingLease.
 func RingEcho(ringLease time.Duration) time.Duration { return min(Feed, ringLease/8) }
 
-// LoneLease returns the lease of a node that holds the witness alone. A returning peer waits for it and for
-// post_join_delay at the same time.
+// LoneLease returns the lease of a node that holds the witness alone, unless it is Forever. A returning peer waits for
+// it and for post_join_delay at the same time.
 func LoneLease(witnessLease, postJoinDelay time.Duration) time.Duration {
 	return max(witnessLease, postJoinDelay, StorageRestart+reconnectMargin)
 }

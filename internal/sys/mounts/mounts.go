@@ -26,6 +26,17 @@ type Mount struct {
 // Has reports whether the mount has an option.
 func (m Mount) Has(option string) bool { return slices.Contains(m.Options, option) }
 
+// Served reports whether the mount has one copy of each file, on a server.
+func (m Mount) Served() bool {
+	return slices.Contains([]string{"nfs", "nfs4", "ceph", "fuse.ceph", "fuse.ceph-fuse", "cifs", "smb3", "virtiofs"}, m.Type)
+}
+
+// RecoverLocks holds Y if the NFS client takes a lock again after its lease has expired. RecoverLocksCommand sets that.
+const (
+	RecoverLocks        = "/sys/module/nfs/parameters/recover_lost_locks"
+	RecoverLocksCommand = "echo options nfs recover_lost_locks=1 >/etc/modprobe.d/nfs-locks.conf; echo 1 >" + RecoverLocks
+)
+
 // Table lists mounts in the order of the file that they were read from.
 type Table []Mount
 
@@ -77,4 +88,32 @@ func (t Table) Of(path string) (holder Mount) {
 		next = slices.IndexFunc(above, func(m Mount) bool { return m.Parent == holder.ID })
 	}
 	return holder
+}
+
+// AtBoot reports whether fstab, an enabled systemd unit or autofs provides a mount point.
+func AtBoot(root, point string) bool {
+	units, _ := filepath.Glob(root + "/etc/systemd/system/*.wants/*mount")
+	return Retried(root, point) || slices.ContainsFunc(units, func(unit string) bool {
+		text, _ := os.ReadFile(unit)
+		return slices.Contains(strings.Split(string(text), "\n"), "Where="+point)
+	})
+}
+
+// Retried reports whether a share is also mounted if its server boots late, by cmand or by autofs.
+func Retried(root, point string) bool {
+	table, _ := Active(root)
+	inFstab := func(m Mount) bool { return m.Point == point && (!m.Has("noauto") || m.Has("x-systemd.automount")) }
+	onDemand := func(m Mount) bool { return m.Type == "autofs" && strings.HasPrefix(point+"/", m.Point+"/") }
+	return slices.ContainsFunc(Fstab(root), inFstab) || slices.ContainsFunc(table, onDemand)
+}
+
+// Missing returns the mount point in fstab that would contain a path but is not mounted, or "".
+func Missing(root, path string) string {
+	table, _ := Active(root)
+	for _, m := range Fstab(root) {
+		if strings.HasPrefix(path, m.Point+"/") && !slices.ContainsFunc(table, func(o Mount) bool { return o.Point == m.Point }) {
+			return m.Point
+		}
+	}
+	return ""
 }

@@ -116,7 +116,7 @@ func (h powerSwitch) Ask(_ context.Context, _ *conf.Config, id cluster.NodeID) r
 // Status implements daemon.Inquirer.
 func (h powerSwitch) Status(_ context.Context, _ *conf.Config, id cluster.NodeID, method int) ([]cluster.DeviceState, error) {
 	device, o := h.s.device(rgmanager.Fence{Method: method}), h.s.host(id)
-	if device == "fabric" || device == "watchdog" || o.how(device) != simhost.Works {
+	if device == "fabric" || device == "watchdog" || o.how(device) != simhost.Works || h.portDown() {
 		return nil, errSilent
 	}
 	return []cluster.DeviceState{{On: o.powered}}, nil

@@ -83,9 +83,9 @@ func (s *Sim) fail(invariant, format string, args ...any) {
 // configured checks a configuration that is in force on a node: I5.
 func (s *Sim) configured(p *process, c *conf.Config) {
 	s.trace(p.h.ID, "version %d is in force", c.Version)
-	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
-		maps.DeleteFunc(acknowledged, func(name string, _ mark) bool { return c.Service(name) == nil })
-	}
+	maps.DeleteFunc(s.frozen, func(name string, _ mark) bool { return c.Service(name) == nil })
+	file := s.settings(p.core.Text()).conf // c also lists the removed services that may still run
+	maps.DeleteFunc(s.disabled, func(name string, _ mark) bool { return file.Service(name) == nil })
 	for _, w := range s.requests.ordered {
 		w.forgotten = w.forgotten || c.Service(w.service) == nil
 	}

@@ -12,12 +12,12 @@ import (
 )
 
 // defaultSettings returns the file of ccs --setup for that many nodes, with plain VMs.
-func defaultSettings(nodes, vms int) settings {
+func defaultSettings(nodes, vms int, witness string) settings {
 	var list []setup.Node
 	for i := range nodes {
 		list = append(list, setup.Node{Name: fmt.Sprint("node", i+1), Address: fmt.Sprint("192.0.2.", i+1), User: "fence", Password: "secret", Cipher: setup.Ciphers[0]})
 	}
-	set, err := givenSettings(string(setup.Recommended("sim", list, map[int]string{2: "/witness"}[nodes])))
+	set, err := givenSettings(string(setup.Recommended("sim", list, witness)))
 	if err != nil {
 		panic(err) // ccs --setup writes a setting that the simulation must learn
 	}
@@ -58,6 +58,7 @@ var (
 		{"maintenance-on at N", "maintenance-off at O"},
 		{"{hold|job} VM MS", ""},
 		{"{virsh-start|virsh-start|running|moved} VM N", ""},
+		{"outage_timeout {0|20|240} at N", "outage_timeout {0|180} at O"},
 		{"witness stalls {N|ALL} MS", ""},
 		{"witness copied {N|ALL}", ""},
 	}
@@ -73,9 +74,15 @@ var (
 		{"{ring|lose} N", ""},
 		{"{cut|cut|firewall} N", "heal"},
 		{"agent fails power {N|ALL}; cut N", "heal; agent works ALL"},
+		{"switch {MS|MS|200000} {0|20000|60000} {|storage}", ""},
+		{"agent fails power N; outage_timeout {0|20|240} at O; wait 300; cut N", ""},
 		{"part N O", "heal"},
 		{"cut N; wait 8000; {leave|shutdown|killed} N", "up N; heal"},
 		{"agent {lies|fails} power N; {stall|mute|hang} N MS; wait 1000; cut N", "heal; agent works N"},
+		{"{mute N MS|fails stop VM N cleanly|hold VM MS}; agent fails power N; cut N; wait 8000; leave N", ""},
+		{"{running|moved} VM {N|O}; wait 30000; {stop|disable|restart} VM at N", "enable VM at O"},
+		{"witness stalls N {5000|10000}; cut N; agent fails power N; wait 6000; hang N 20000; wait 8000; snapshot VM; wait 25000; down O", ""},
+		{"backup N; wait 40000; {cut|hang|stall} O 20000; wait 3000; {shutdown|down} N; wait 20000; restore N; up N; heal", ""},
 		{"{crash|poweroff} VM", ""},
 		{"snapshot VM", ""},
 		{"{leave|shutdown} N", "up N"},
@@ -100,7 +107,7 @@ var (
 // these meet each other often. A fault may last until the end.
 func NewDefaults(seed uint64) *Schedule {
 	r := rand.New(rand.NewPCG(seed, 26<<32))
-	p := &Schedule{Seed: seed, settings: defaultSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3))}
+	p := &Schedule{Seed: seed, settings: defaultSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3), pick(r, "/witness", "/witness", "/witness", "/witness", "/witness", ""))}
 	draw := func(from []kind, n int) []kind {
 		from = slices.DeleteFunc(slices.Clone(from), func(k kind) bool { return strings.HasPrefix(k.begin, "witness") && !p.settings.hasWitness() })
 		r.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
@@ -111,6 +118,10 @@ func NewDefaults(seed uint64) *Schedule {
 	if r.IntN(4) > 0 {
 		p.add(at, "migrate vm:a on "+nodeName(g.guest))
 		at += 10_000
+	}
+	if r.IntN(16) == 0 {
+		p.addOutages(r, g)
+		return p
 	}
 	drawn := draw(incidents, 2+r.IntN(3))
 	for _, k := range draw(states, 1+r.IntN(4)) {
@@ -123,7 +134,7 @@ func NewDefaults(seed uint64) *Schedule {
 			p.addKind(g, pick(r, drawn...), at, pick[int64](r, 3000, 15_000, 30_000, 60_000, 150_000))
 		}
 	}
-	p.add(at+pick[int64](r, 0, 0, 0, 20_000, 20_000, 60_000, 130_000, 450_000), "heal")
+	p.add(at+pick[int64](r, 0, 0, 0, 20_000, 20_000, 60_000, 130_000, 230_000, 450_000), "heal")
 	return p
 }
 

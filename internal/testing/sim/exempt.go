@@ -94,6 +94,8 @@ type exemption struct {
 // subject is what one evaluation of a check is about. A check sets the fields that its
 // exemptions read.
 type subject struct {
+	quorum cluster.NodeIDs // nodes that have or can form one
+
 	host, other   *host
 	process       *process
 	manager       *rgmanager.Manager

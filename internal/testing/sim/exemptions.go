@@ -202,10 +202,12 @@ var exemptions = []exemption{
 		applies: func(s *Sim, _ subject) bool { return s.lostForGood() },
 	}, {
 		name: "survivor-awaits-state", from: []check{i10Member},
-		reason: "The last node of a pair has missed a change, or has never met its peer on this witness. It waits for an administrator.",
+		reason: "The last node of a pair has missed a change, has never met its peer on this witness, or has no witness to ask. It waits for an administrator.",
 		ends:   atRunEnd,
 		applies: func(s *Sim, _ subject) bool {
-			return s.set.hasWitness() && s.anyGone() && !s.witnessAccepts(s.listed()[0])
+			last := s.listed()[0]
+			cannotTell := s.set.twoNode && s.set.file != "" && s.conf().WaitsIfStale() && last.proc != nil && last.proc.core.Manager().Stale.Waits()
+			return s.anyGone() && (cannotTell || s.set.hasWitness() && !s.witnessAccepts(last))
 		},
 	}, {
 		name: "overruled-node-list", from: []check{i10Member},
@@ -351,9 +353,12 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "setting-outside-majority", from: []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i26Armed, ruleMaintenance},
-		reason:  "As with restored-majority: a restored node completes a majority of nodes that lack the newest settings or cluster.conf.",
-		ends:    whenWhole,
-		applies: until(restoredMajority),
+		reason: "As with restored-majority: a restored node completes a majority of nodes that lack the newest settings or cluster.conf.",
+		ends:   whenWhole,
+		applies: func(s *Sim, c subject) bool {
+			restored := func(id cluster.NodeID) bool { return s.host(id).diskReplaced && !s.set.hasWitness() }
+			return until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored)
+		},
 	}, {
 		name: "setting-overwritten", from: []check{i11Restore},
 		reason:  "A restored backup overwrote the last copy of the setting.",
@@ -472,10 +477,12 @@ var exemptions = []exemption{
 	// I20: needless power-offs.
 	{
 		name: "exit-after-failed-write", from: []check{i20Exit},
-		reason: "A cmand that cannot store its epoch or cluster.conf destroys its guests and exits. This is a fault of the product.",
+		reason: "A cmand that cannot store its epoch or cluster.conf sends no events. It exits if another member needs them to start a service.",
 		ends:   "when the system disk works",
 		applies: func(_ *Sim, c subject) bool {
-			return c.host.How("epoch", "") != simhost.Works || c.host.How("store", "") != simhost.Works
+			fails := c.host.How("epoch", "") != simhost.Works || c.host.How("store", "") != simhost.Works
+			core := c.process.core
+			return fails && (core.Manager() == nil || len(core.Members()) > 1 && !core.Manager().OnlyRuns(c.host.ID))
 		},
 	},
 

@@ -35,6 +35,10 @@ func (s *Sim) do(c scenario.Command) {
 	switch o.verb {
 	case "cut":
 		s.topology()
+	case "switch":
+		s.rebootSwitch(o)
+	case "outage_timeout":
+		s.setOutageTimeout(o.at, o.number)
 	case "split":
 		s.split()
 	case "part":
@@ -66,6 +70,14 @@ func (s *Sim) do(c scenario.Command) {
 			h.group, h.parted = 0, nil
 		}
 		s.topology()
+	default:
+		s.playService(o)
+	}
+}
+
+// playService plays the commands that concern services.
+func (s *Sim) playService(o order) {
+	switch o.verb {
 	case "crash":
 		for _, h := range s.hosts {
 			h.vanish(o.svc, "crashed")
@@ -233,7 +245,7 @@ func (o order) change(s *Sim, h *host) {
 	case "leave", "shutdown":
 		s.left = true
 		if p := h.proc; p != nil {
-			h.shutdown = o.verb == "shutdown"
+			h.shutdown = h.shutdown || o.verb == "shutdown"
 			p.input(func() []local.Effect { return p.core.Leave(s.time(), h.shutdown) })
 		}
 	case "stopall":

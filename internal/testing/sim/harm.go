@@ -83,6 +83,7 @@ func (s *Sim) recent(at int64) bool { return at != 0 && s.now-at < healthy }
 
 // noteInjected notes the faults that may end before the next sample.
 func (s *Sim) noteInjected(o order) {
+	s.switchOutages.excessive = s.switchOutages.excessive || !slices.Contains(harmless, o.verb)
 	if slices.Contains([]string{"killed", "ring", "lose", "stall", "hang", "upgrade"}, o.verb) {
 		for _, h := range o.nodes {
 			s.nodeFaultAt[h.ID] = s.now
@@ -140,6 +141,7 @@ func (s *Sim) checkHardStop(h *host, a rgmanager.Stop) {
 		s.checkHarm(h, a.Service, "its node is told to")
 		return
 	}
+	s.checkOutlasted(h, a.Service+" is destroyed after fault_timeout")
 	s.noteFaults(h)
 	if !s.recent(s.guestFaultAt[r]) {
 		s.fail("I20", "%s is destroyed on node %d after fault_timeout, although it works", a.Service, h.ID)

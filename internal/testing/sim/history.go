@@ -50,6 +50,7 @@ func (h *host) restore() {
 			}
 		}
 		h.s.forgetSettings(i11Restore, subject{})
+		h.s.reviveSettings()
 		h.s.forgetOverwritten()
 		h.s.forgetImages(recorded)
 		for name, write := range recorded {
@@ -128,6 +129,16 @@ func (h *host) noteWitnessed(began time.Duration) {
 	for s := h.s; len(s.unwitnessed) > 0 && s.unwitnessed[0].at+stampDelay <= began; s.unwitnessed = s.unwitnessed[1:] {
 		if a := s.unwitnessed[0]; !h.diskReplaced || h.storedTPM(a.service) >= a.tpm {
 			s.witnessed[a.service] = a.tpm
+		}
+	}
+}
+
+// reviveSettings follows a restore that has overwritten the last copy of an unfreeze or unlock.
+func (s *Sim) reviveSettings() {
+	newest := slices.MaxFunc(s.hosts, func(a, b *host) int { return a.disk.intent.Revision.Compare(b.disk.intent.Revision) }).disk.intent
+	for _, w := range s.requests.ordered {
+		if w.verb == cluster.Freeze && newest.Services[w.service].Frozen || w.verb == cluster.Lock && newest.Locked {
+			w.forgotten, w.superseded = w.forgotten || w.superseded, false
 		}
 	}
 }

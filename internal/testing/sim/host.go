@@ -44,26 +44,28 @@ type host struct {
 
 	outages map[string]outage // by VM
 
-	gone       bool     // for good
-	expected   int      // votes that corosync has learned to expect
-	registered bool     // with its storage
-	disarmed   bool     // by maintenance mode, since its boot
-	switchedAt int64    // when disarmed last changed
-	unfenced   bool     // since its boot, as it remembers
-	deceived   bool     // an agent said so, and it is not
-	cut        bool     // from its storage: what runs here cannot write
-	cutBy      *process // that has reported it; nil: none
-	cutAt      int64
-	cutKnown   int64 // until then its own cmand did not know it
-	lied       *host // an agent run there said that this host is cut off, and it is not; since its boot
-	liedAt     int64 // when
-	apart      bool  // and it has been out of that one's ring since
-	lieHidden  bool  // and a witness has not shown its heartbeats all the time since
-	dog        bool  // has a watchdog
-	hung       bool  // without that device: the process that would end its machines hangs
-	stuckUntil int64 // its machines cannot be killed
-	aloneSince int64 // without a quorum of its corosync's
-	hangs      int64 // until then its corosync and its cmand get no processor
+	gone          bool     // for good
+	expected      int      // votes that corosync has learned to expect
+	registered    bool     // with its storage
+	disarmed      bool     // by maintenance mode, since its boot
+	switchedAt    int64    // when disarmed last changed
+	unfenced      bool     // since its boot, as it remembers
+	deceived      bool     // an agent said so, and it is not
+	cut           bool     // from its storage: what runs here cannot write
+	cutBy         *process // that has reported it; nil: none
+	cutAt         int64
+	cutKnown      int64     // until then its own cmand did not know it
+	lied          *host     // an agent run there said that this host is cut off, and it is not; since its boot
+	liedAt        int64     // when
+	apart         bool      // and it has been out of that one's ring since
+	lieHidden     bool      // and a witness has not shown its heartbeats all the time since
+	dog           bool      // has a watchdog
+	hung          bool      // without that device: the process that would end its machines hangs
+	stuckUntil    int64     // its machines cannot be killed
+	kept          time.Time // the latest local.Keep in this boot
+	portDownUntil int64     // see rebootSwitch
+	aloneSince    int64     // without a quorum of its corosync's
+	hangs         int64     // until then its corosync and its cmand get no processor
 
 	witness  witnessUser
 	watchdog *watchdogProcess // nil if none runs
@@ -124,6 +126,7 @@ func (h *host) off() {
 	h.powered, h.shutdown, h.stuckUntil, h.hangs = false, false, 0, 0
 	h.disarmed, h.watchdog, h.witness.leases = false, nil, leases{boot: h.Boots}
 	h.registered, h.unfenced, h.deceived, h.cut, h.cutBy, h.lied, h.apart = false, false, false, false, nil, nil, false
+	h.kept = time.Time{}
 	h.PowerOff()
 	h.toolUser = toolUser{}
 	h.bootAfterReboot()

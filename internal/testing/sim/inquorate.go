@@ -17,6 +17,7 @@ func (s *Sim) alone(h *host) {
 	if s.set.agents != "" { // nothing but a reset ends what does not stop
 		bound += c.InquorateTimeout.Milliseconds() / 2
 	}
+	bound = max(bound, s.outageLimit()+14_000)
 	overdue := h.powered && h.aloneSince != 0 && s.now-h.aloneSince >= bound
 	if !overdue || len(s.hosts) == 1 || s.exempt(i3Killed, subject{host: h, bound: bound}) {
 		return
@@ -32,7 +33,7 @@ func (s *Sim) alone(h *host) {
 // stop what it runs.
 func (s *Sim) checkStopsBegun(h *host) {
 	p := h.proc
-	if p == nil {
+	if p == nil || s.outageLimit() > 0 {
 		return
 	}
 	lost := max(p.dissolvedAt, p.quorateAt) // a state may lapse while the ring has a quorum
@@ -88,6 +89,7 @@ func (s *Sim) stopped(h *host) {
 	if p != nil && p.hadQuorum && s.now-p.viewAt > 13_000 {
 		bound = 28_000
 	}
+	bound += s.outageLimit()
 	if p == nil || p.core.Manager() == nil || p.quorate || s.now-since < bound || s.now-h.MutedUntil < bound || s.now-p.stalledUntil < bound {
 		return
 	}

@@ -80,7 +80,7 @@ func (p *process) begin(t *local.Task) {
 			d = max(d, a.SelfFence.Milliseconds())
 		}
 		if a.Witness {
-			s.after(witnessTick, func() { o.awaitWitness(a) })
+			s.after(witnessTick+a.Outage.Milliseconds(), func() { o.awaitWitness(a) })
 		}
 	case rgmanager.Evict:
 		s.checkEviction(p, a)

@@ -81,6 +81,7 @@ func (s *Sim) checkDestroyed(h *host, service, how string) {
 	if h.Runs[service] == nil {
 		return
 	}
+	s.checkOutlasted(h, service+" is destroyed: "+how)
 	s.checkSpared(h, service+" is destroyed: "+how)
 	if !s.hasFault(h) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)

@@ -75,7 +75,7 @@ func (h *host) spawn() {
 	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, evictionPendingSince: map[cluster.NodeID]int64{}}
 	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
 	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
-	self.Intent = h.disk.intent
+	self.Intent, self.KeptUntil = h.disk.intent, h.kept
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
 	self.Disarmed, self.Holds, self.DiskMoves = h.disarmed, h.holds, h.DiskMoves()
 	if h.dog {
@@ -124,6 +124,9 @@ func (s *Sim) mend() {
 		if p != nil && h.powered && s.excluded(p, h.ID) { // its administrator follows the log's advice
 			h.cutPower()
 			h.on()
+		}
+		if e := h.witness.election; e != nil && s.anyGone() && h.witness.file.Blocks[e.Awaited().Node].Lease == timing.Forever {
+			e.PoweredOff(e.Awaited()) // fence_ack_manual
 		}
 		if p == nil || !h.gone {
 			continue
@@ -294,6 +297,8 @@ func (p *process) carryOut(effects []local.Effect) {
 					h.relist(text)
 				}
 			})
+		case local.Keep:
+			h.kept = e.Until
 		case local.Log:
 			if s.Trace != nil {
 				s.trace(h.ID, "log: %s %v", e.Text, e.Args)
@@ -346,7 +351,7 @@ func (p *process) end(err error) {
 			o.cancel()
 		}
 		for i := range p.core.Conf().Services {
-			if !p.core.Disarmed() {
+			if !p.core.Disarmed() && !p.core.RidesOutage(s.time()) {
 				p.destroyAtExit(p.core.Conf().Services[i].FullName(), err)
 			}
 		}
@@ -365,7 +370,7 @@ func (p *process) destroyAtExit(name string, cause error) {
 	if h.Runs[name] == nil || h.Muted() && isVM(name) {
 		return
 	}
-	if !s.exempt(i20Exit, subject{host: h}) {
+	if !s.exempt(i20Exit, subject{host: h, process: p}) {
 		s.checkDestroyed(h, name, "cmand ends: "+cause.Error())
 	}
 	h.Stop(name)

@@ -19,7 +19,7 @@ func (s *Sim) checkPromise() {
 		managed := slices.DeleteFunc(h.Names(), func(name string) bool { return c.Service(name) == nil })
 		relying := s.relyOnWatchdog(h)
 		for _, name := range managed {
-			if s.violated(i26Armed, subject{host: h, run: h.Runs[name]}, len(relying) > 0) {
+			if s.violated(i26Armed, subject{host: h, run: h.Runs[name], quorum: relying}, len(relying) > 0) {
 				s.fail("I26", "node %d runs %s without a watchdog, and a quorum of %v would rely on one", h.ID, name, relying)
 			}
 		}
@@ -71,7 +71,9 @@ func (s *Sim) witnessAccepts(h *host) bool {
 // watchdogSuffices reports whether all other hosts have stored that a host's watchdog is armed. If that host is gone
 // for good, its fence devices need no repair.
 func (s *Sim) watchdogSuffices(h *host) bool {
-	unaware := func(o *host) bool { return o != h && o.disk.intent.Watchdogs[h.ID] == 0 }
+	unaware := func(o *host) bool {
+		return o != h && (o.disk.intent.Watchdogs[h.ID] == 0 || o.release == releases["older"] && s.outageLimit() > 0)
+	}
 	maintained := s.wanted[string(cluster.MaintenanceOn)+" "]
 	return slices.Contains(s.set.fencing, "watchdog") && !s.set.twoNode && !maintained && !slices.ContainsFunc(s.hosts, unaware)
 }

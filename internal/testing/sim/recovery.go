@@ -30,7 +30,7 @@ func (s *Sim) checkRecovery() {
 		case c.VM == nil || svc.Flags&cluster.Frozen != 0:
 		case len(svc.WaitsFor) > 0: // checkWaits has that bound
 		case s.isPaused(svc):
-			due = !s.exempt(i15Paused, about)
+			due = isMember(m, svc.Owner) && !s.exempt(i15Paused, about) // a restart of cmand can outlast the faults
 		case s.couldRun(m, st, c, svc):
 			due = !s.exempt(i15Stopped, about)
 		}

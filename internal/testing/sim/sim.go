@@ -19,6 +19,9 @@ import (
 
 // Sim is one simulated cluster. Its time is in milliseconds since it began.
 type Sim struct {
+	switchOutages switchOutages
+	longestOutage time.Duration // the highest outage_timeout of an update
+
 	// Trace gets every event and action; nil: they are not traced.
 	Trace        func(at int64, node cluster.NodeID, what string)
 	taken        func(p *process, d cluster.Delivery) // likewise each delivery that a cmand has taken
@@ -227,7 +230,7 @@ func (s *Sim) outlastDelays() {
 	c := s.conf()
 	longest := c.FenceDaemon.PostJoinDelay + timing.Derive(c.Timing()).Watchdog + timing.DeviceTimeout
 	waits := func() bool { return s.anyGone() && (s.inStep() == nil || s.fencing()) }
-	for end := s.now + longest.Milliseconds(); s.now < end && s.broken == nil && waits(); {
+	for end := s.now + longest.Milliseconds() + s.outageLimit(); s.now < end && s.broken == nil && waits(); {
 		if s.run(s.now + 5000); !waits() {
 			s.run(s.now + settleTime)
 		}

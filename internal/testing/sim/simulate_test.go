@@ -102,7 +102,7 @@ func TestScheduleFile(t *testing.T) {
 }
 
 func TestGivenFileRuns(t *testing.T) {
-	text := "seed 1\n" + defaultSettings(2, 1).text() + "----\n"
+	text := "seed 1\n" + defaultSettings(2, 1, "/witness").text() + "----\n"
 	p, err := Parse(strings.Replace(text, "<totem ", `<totem consensus="777" `, 1))
 	if err != nil {
 		t.Fatal(err)

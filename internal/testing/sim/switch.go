@@ -56,7 +56,7 @@ func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fenc
 }
 
 func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence) error {
-	if !victim.gone {
+	if !victim.gone && a.Op != (rgmanager.Op{}) {
 		h.s.fences = append(h.s.fences, h.s.now)
 	}
 	if a.Op != (rgmanager.Op{}) { // else an administrator runs fence_node
@@ -77,6 +77,8 @@ func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence)
 		return errors.New("it has announced no watchdog")
 	case device == "watchdog":
 		return nil // it resets itself, and needs no switch
+	case h.portDown():
+		return errSilent
 	case device == "fabric" && h.cut:
 		return cluster.ErrFabricFenced
 	case device == "fabric" && !h.registered: // only a host that is registered can take another's registration
@@ -163,6 +165,7 @@ func (h *host) undetectablyAlive() bool {
 // other has registered: then nothing is there to be taken away, which counts as a
 // success.
 func (h *host) lose(by *host, device string, leaveOff bool) {
+	h.s.checkOutlasted(h, "it is fenced")
 	switch {
 	case device == "fabric" && h.powered && !h.registered:
 		h.belied(by)

@@ -56,9 +56,13 @@ func (h *host) runWatchdog(w *watchdogProcess) {
 		w.fed = now
 	}
 	leased := h.leaseEnd()
-	orders := w.judge.Decide(watchdog.Facts{Now: now, Fed: w.fed, LeaseEnd: leased, Timeout: w.conf.InquorateTimeout, DeviceTimeout: w.conf.WatchdogTimeout, Runs: runs})
+	var kept time.Duration
+	if !h.kept.IsZero() {
+		kept = now + h.kept.Sub(s.time())
+	}
+	orders := w.judge.Decide(watchdog.Facts{Now: now, Fed: w.fed, LeaseEnd: leased, Kept: kept, Timeout: w.conf.InquorateTimeout, DeviceTimeout: w.conf.WatchdogTimeout, Runs: runs})
 	if h.hung { // only cmand's own kill remains
-		late := now-w.fed >= w.conf.InquorateTimeout/2+timing.BackupKill
+		late := now-w.fed >= w.conf.InquorateTimeout/2+timing.BackupKill && now-kept >= timing.BackupKill
 		orders = watchdog.Orders{Kill: late && responds && s.now-p.stalledUntil >= timing.BackupKill.Milliseconds()}
 	}
 	if now < orders.PetUntil {
@@ -79,11 +83,14 @@ func (h *host) runWatchdog(w *watchdogProcess) {
 		for _, name := range slices.DeleteFunc(h.watched(), func(name string) bool { return !isVM(name) }) {
 			s.trace(h.ID, "kills %s: %s", vmOf(name), why)
 			s.checkDestroyed(h, name, why)
+			if p != nil {
+				p.core.Killed(name)
+			}
 			h.vanish(name, "crashed")
 		}
 	}
 	pause := timing.Feed
-	if urgent := runs && leased-now < pause; urgent {
+	if urgent := runs && max(leased, kept)-now < pause; urgent {
 		pause /= 4
 	}
 	s.after(pause.Milliseconds(), func() { h.runWatchdog(w) })

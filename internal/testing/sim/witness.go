@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -41,6 +42,7 @@ type witnessUser struct {
 	casts    bool
 	polledIn qdisk.Ring
 	polledAt int64
+	soleAt   int64 // since when its cmand knows, outside a rolling reboot, that the peer is down; otherwise 0
 	aloneAt  int64 // since when it casts the vote in a ring of its own; 0 if it does not
 
 	leases leases
@@ -121,6 +123,7 @@ func (h *host) runQdiskd() {
 			w.election.Outdated(s.uptime())
 		} else if m.Quorate {
 			w.rank = m.SplitRank(h.ID)
+			w.election.SetSoleIn(m.SoleIn())
 		}
 		h.SetQuorateIn(p.core.QuorateIn())
 		h.askPower()
@@ -132,7 +135,7 @@ func (h *host) runQdiskd() {
 // askPower is cmand's query of the fence device of a node whose claim is silent.
 func (h *host) askPower() {
 	claim := h.witness.election.Awaited()
-	if o := h.s.host(claim.Node); o != nil && !o.powered && o.how("power") == "" {
+	if o := h.s.host(claim.Node); o != nil && !o.powered && o.how("power") == "" && !h.portDown() {
 		h.witness.election.PoweredOff(claim)
 	}
 }
@@ -285,7 +288,15 @@ func (h *host) visiblyWrites(to *host) bool {
 func (h *host) checkLoneLease() {
 	s, w := h.s, &h.witness
 	alone := h.ring != nil && !h.ring.torn && len(h.ring.hosts) == 1 && h.hangs <= s.now
-	withinRestart := w.stalledUntil > s.now && s.now-w.stalledSince <= timing.StorageRestart.Milliseconds()
+	if p := h.proc; !alone {
+		w.soleAt = 0
+	} else if p != nil && p.hasQuorum() && p.stalledUntil <= s.now {
+		m := p.core.Manager()
+		if w.soleAt = cmp.Or(w.soleAt, s.now); !m.KnownDown(3-h.ID) || m.Rolling != nil {
+			w.soleAt = 0
+		}
+	}
+	withinRestart := w.stalledUntil > s.now && !h.outlastedLoneLease()
 	hadLease := w.aloneAt != 0 && w.aloneAt+5*s.heartbeat < w.stalledSince
 	switch {
 	case alone && h.castsVote():
@@ -303,7 +314,9 @@ func (h *host) checkLoneLease() {
 func (h *host) isMaster() bool { return h.witness.file.Blocks[h.ID].State == qdisk.Master }
 
 // outlastedLoneLease reports whether a lone node's witness has stalled for longer than a restart of the storage.
+// That excuses nothing if the peer was known to be down.
 func (h *host) outlastedLoneLease() bool {
 	w, alone := &h.witness, h.ring != nil && len(h.ring.hosts) == 1
-	return alone && w.stalledUntil > h.s.now && h.s.now-w.stalledSince > timing.StorageRestart.Milliseconds()
+	mayExpire := w.soleAt == 0 || w.soleAt+2000 > w.stalledSince
+	return alone && mayExpire && w.stalledUntil > h.s.now && h.s.now-w.stalledSince > timing.StorageRestart.Milliseconds()
 }

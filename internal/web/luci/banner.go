@@ -59,6 +59,9 @@ func banners(p picture, now time.Time) []banner {
 	if !st.Quorate {
 		bad = append(bad, alarm("", "This partition has no quorum and cannot start services."))
 	}
+	if st.Waiting != "" {
+		notices = append(notices, notice("", "Waiting for quorum: %s.", st.Waiting))
+	}
 	bad = append(bad, dangerBanners(p)...)
 	for _, b := range slices.Concat(serviceBanners(p), nodeBanners(p), failoverBanners(st), redundancyBanners(p), modeBanners(st)) {
 		if b.Bad {
@@ -84,6 +87,9 @@ func dangerBanners(p picture) (all []banner) {
 			text += " It will be fenced if it is still missing when maintenance mode ends."
 		} else if f.LastError != "" {
 			text += fmt.Sprintf(" %s: %s.", attempts(f.Attempts), strings.TrimSuffix(f.Cause(), "."))
+		}
+		if f.Waiting != "" {
+			text += " Reason for the delay: " + f.Waiting + "."
 		}
 		all = append(all, alarm("/fencing", "%s", text))
 	}

@@ -1,0 +1,92 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
+	"fangnetz/internal/sys/mounts"
+)
+
+// outages states what outage_timeout gains and costs, and reports what would keep a guest from outlasting that time.
+func outages(ctx context.Context, h *host, out *notes) error {
+	if trade := h.Conf.OutageTrade(); trade != "" {
+		out.advise(conf.ChangeOutageTimeout, "%s", trade)
+	}
+	if h.Conf.OutageTimeout == 0 || len(h.Conf.Nodes) < 2 {
+		return nil
+	}
+	if h.Status != nil {
+		if st, err := h.Status(ctx); err == nil && st.OutageProblem != "" {
+			out.warn("clustat", "outage_timeout is not in effect: %s", st.OutageProblem)
+		}
+	}
+	if h.Watchdog != nil {
+		if armed, err := h.Watchdog(ctx); err == nil && !armed.Verifies {
+			out.warn("clusvcadm --reboot "+h.Node.Name, "outage_timeout is not in effect: the watchdog process is that of release 0.6")
+		}
+	}
+	if len(h.glob("/sys/kernel/dlm/*")) > 0 {
+		out.advise("man cluster.conf # altname", "DLM cannot merge after a network outage, so only one node keeps its guests and the others are fenced; a second cluster link (<altname>) avoids that")
+	}
+	iscsiTimeouts(h, out)
+	return nil
+}
+
+// iscsiTimeouts reports the sessions whose disks return errors before outage_timeout has passed. Multipath shortens that
+// time on purpose, and queues the requests itself.
+func iscsiTimeouts(h *host, out *notes) {
+	for _, dir := range h.glob("/sys/class/iscsi_session/session*") {
+		multipathed := false
+		for _, uuid := range h.glob(dir + "/device/target*/*/block/*/holders/*/dm/uuid") {
+			multipathed = multipathed || strings.HasPrefix(h.read(uuid), "mpath-")
+		}
+		seconds, err := strconv.Atoi(h.read(dir, "recovery_tmo"))
+		if err != nil || seconds < 0 || multipathed || time.Duration(seconds)*time.Second >= h.Conf.OutageTimeout {
+			continue
+		}
+		target, wanted := h.read(dir, "targetname"), int((h.Conf.OutageTimeout + timing.PortSkew).Seconds())
+		out.advise("iscsiadm -m node -T "+target+" -o update -n node.session.timeo.replacement_timeout -v "+strconv.Itoa(wanted)+" # applies at the next login",
+			"the disks of %s return I/O errors after an outage of %d s; only a guest with error_policy='stop' then pauses and resumes unharmed", target, seconds)
+	}
+}
+
+var leaseTime = regexp.MustCompile(`lease_time=(\d+)`)
+
+// nfsLease reports an NFSv4 mount whose lease can expire within outage_timeout. Linux fails all I/O under a lost lock,
+// and QEMU locks its images.
+func nfsLease(h *host, out *notes, point string) {
+	_, stats, _ := strings.Cut(h.read("/proc/self/mountstats"), " mounted on "+strings.ReplaceAll(point, " ", `\040`)+" with fstype nfs")
+	stats, _, _ = strings.Cut(stats, "\ndevice ")
+	seconds := 90
+	if m := leaseTime.FindStringSubmatch(stats); m != nil {
+		seconds, _ = strconv.Atoi(m[1])
+	}
+	// The client renews the lease when two thirds of it have passed.
+	if h.read(mounts.RecoverLocks) == "N" && time.Duration(seconds)*time.Second/3 < h.Conf.OutageTimeout {
+		out.add("nfs", cluster.FoundWarning, mounts.RecoverLocksCommand,
+			fmt.Sprintf("%s has an NFS lease of %d s; after a longer outage, the server may drop the image locks, and the guests get I/O errors until they are restarted", point, seconds))
+	}
+}
+
+// witnessStorage reports a quorum disk on storage that has not passed a test with a dead peer.
+func witnessStorage(_ context.Context, h *host, out *notes) error {
+	q := h.Conf.QuorumDisk
+	if q == nil || q.Label != "" {
+		return nil
+	}
+	switch kind, fitness := qdisk.StorageOf(strings.TrimSuffix(h.Root, "/"), q.Device); fitness {
+	case qdisk.Blocking:
+		out.warn("ccs --setwitness PATH # a LUN, a directory on NFSv4, or none", "the witness %s %s", q.Device, qdisk.BlockingProblem)
+	case qdisk.Untested:
+		out.advise("ccs --setwitness PATH # or move it to a LUN or NFSv4", "the witness %s is on %s, which is untested with a dead peer; cut one host's power before production, and check that the other keeps quorum", q.Device, kind)
+	}
+	return nil
+}

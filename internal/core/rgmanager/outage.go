@@ -1,0 +1,114 @@
+package rgmanager
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
+)
+
+// With outage_timeout, a node keeps its services for a while without quorum (local/outage.go). One rule keeps
+// watchdog and fabric fencing safe, also while the setting changes:
+//
+//	A node never uses a longer limit than the one that the Intent holds for it. It applies a shorter limit before it
+//	reports that, and a longer one only when the Intent is durable.
+
+// OutageAccepted reports that a node uses no longer limit than that of a config_version.
+type OutageAccepted struct {
+	Node    cluster.NodeID
+	Version int
+	Limit   time.Duration
+}
+
+// Since returns the protocol version that the event needs.
+func (OutageAccepted) Since() int   { return featureOutage }
+func (OutageAccepted) kind() string { return "outage accepted" }
+func (e OutageAccepted) String() string {
+	return fmt.Sprintf("outage_timeout of version %d on %d", e.Version, e.Node)
+}
+
+// ridesOutages reports whether outage_timeout is set, and all members know that setting.
+func (m *Manager) ridesOutages() bool { return m.conf.OutageTimeout > 0 && m.protocol >= featureOutage }
+
+// Outage returns the deadlines that the members should use.
+func (m *Manager) Outage() timing.Outage {
+	if !m.ridesOutages() {
+		return timing.Outage{}
+	}
+	return m.conf.Outage()
+}
+
+// OutageLimit returns the limit that the Intent holds for a node.
+func (m *Manager) OutageLimit(id cluster.NodeID) time.Duration {
+	return time.Duration(m.OutageLimits[id]) * time.Millisecond
+}
+
+// UnawareOfOutages returns the nodes that have not been members with outage_timeout. No node uses the setting while
+// there is one, because it may run release 0.6, whose quorum would not wait for the limit.
+func (m *Manager) UnawareOfOutages() cluster.NodeIDs {
+	return slices.DeleteFunc(slices.Clone(m.nodeIDs()), func(id cluster.NodeID) bool { _, known := m.OutageLimits[id]; return known })
+}
+
+func (m *Manager) outageAccepted(ev OutageAccepted) {
+	current := ev.Version == m.conf.Version && ev.Limit == m.Outage().Limit
+	if !current || !m.Quorate || !m.node(ev.Node).isMember() || m.OutageLimit(ev.Node) == ev.Limit {
+		return
+	}
+	if m.OutageLimits == nil {
+		m.OutageLimits = map[cluster.NodeID]int64{}
+	}
+	m.OutageLimits[ev.Node] = ev.Limit.Milliseconds()
+	m.intentChanged()
+}
+
+// endOutageLimit spares a later quorum the wait for a node that is down. It starts no new revision, because that node
+// would then have missed a change.
+func (m *Manager) endOutageLimit(id cluster.NodeID) {
+	if m.Quorate && m.OutageLimit(id) > 0 {
+		m.OutageLimits[id] = 0
+	}
+}
+
+// dropOutageLimits prepares the state for protocol 13, which cannot wait for a limit. The watchdog of an absent node
+// that has one no longer counts.
+func (m *Manager) dropOutageLimits() {
+	for id, n := range m.allNodes {
+		if m.OutageLimit(id) > 0 && !n.isMember() && !n.down() {
+			n.Watchdog = 0
+			delete(m.Watchdogs, id)
+		}
+	}
+	m.OutageLimits = nil
+}
+
+// outageWait returns how long after its loss a node may keep its services because of outage_timeout.
+func (m *Manager) outageWait(id cluster.NodeID) time.Duration {
+	limit := m.OutageLimit(id)
+	if _, known := m.OutageLimits[id]; !known { // the members may have been reinstalled
+		limit = m.Outage().Limit
+	}
+	return timing.OutageWait(limit, time.Duration(m.node(id).Watchdog)*time.Millisecond)
+}
+
+// keepsWithoutQuorum reports whether a node decides by itself when to stop its services after a loss of quorum.
+func (m *Manager) keepsWithoutQuorum(id cluster.NodeID) bool {
+	return m.OutageLimit(id) > 0 && len(m.UnawareOfOutages()) == 0
+}
+
+// noteRepair records the end of a fault that may have hit all nodes.
+func (m *Manager) noteRepair() {
+	if m.ridesOutages() {
+		m.RepairedAt = m.Now
+	}
+}
+
+// reconnectTime returns how much longer a node may need to reach its storage again after that repair. NFS and iSCSI
+// retry at growing intervals, so the nodes recover at different times.
+func (m *Manager) reconnectTime() time.Duration {
+	if m.RepairedAt == 0 {
+		return 0
+	}
+	return max(0, timing.StorageRestart-time.Duration(m.Now-m.RepairedAt)*time.Millisecond)
+}

@@ -1,0 +1,111 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/sys/mounts"
+	"fangnetz/internal/sys/wait"
+)
+
+// After a power failure, a NAS or an array may boot later than the hosts. systemd tries a mount only once, and
+// open-iscsi gives up after two minutes. cmand repeats both until they have succeeded once in this boot, so that it
+// does not undo an administrator's umount or logout.
+
+// latePause is the time between two attempts.
+const latePause = 10 * time.Second
+
+// attachment is a mount or a login that the host makes at boot.
+type attachment struct {
+	name    string
+	command []string
+	present bool
+}
+
+// ISCSITargets returns the iSCSI targets that the host has a record of, with the node.startup of each portal.
+func (h Host) ISCSITargets() map[string][]string {
+	targets := map[string][]string{}
+	for _, dir := range []string{h.path("/etc/iscsi/nodes"), h.path("/var/lib/iscsi/nodes")} {
+		portals, _ := filepath.Glob(dir + "/*/*")
+		interfaces, _ := filepath.Glob(dir + "/*/*/*")
+		for _, record := range append(portals, interfaces...) {
+			target, _, _ := strings.Cut(strings.TrimPrefix(record, dir+"/"), "/")
+			text, _ := os.ReadFile(record) // a portal can be a directory
+			for line := range strings.Lines(string(text)) {
+				if startup, found := strings.CutPrefix(strings.TrimSpace(line), "node.startup = "); found {
+					targets[target] = append(targets[target], startup)
+				}
+			}
+		}
+	}
+	return targets
+}
+
+func (h Host) attachments() (all []attachment) {
+	sessions, _ := filepath.Glob(h.path("/sys/class/iscsi_session/session*/targetname"))
+	for target, startups := range h.ISCSITargets() {
+		loggedIn := slices.ContainsFunc(sessions, func(file string) bool {
+			return strings.TrimSpace(h.read(strings.TrimPrefix(file, h.Root))) == target
+		})
+		if slices.Contains(startups, "automatic") {
+			all = append(all, attachment{target, []string{"iscsiadm", "-m", "node", "-T", target, "--loginall=automatic"}, loggedIn})
+		}
+	}
+	active, err := mounts.Active(h.Root)
+	for _, m := range mounts.Fstab(h.Root) {
+		retriesItself := m.Has("bg") || m.Has("x-systemd.automount")
+		if err == nil && m.Served() && !m.Has("noauto") && !m.Has("x-cmand.noauto") && !retriesItself {
+			mounted := slices.ContainsFunc(active, func(o mounts.Mount) bool { return o.Point == m.Point })
+			all = append(all, attachment{m.Point, []string{"mount", "--target", m.Point}, mounted})
+		}
+	}
+	return all
+}
+
+// AttachLate repeats the mounts of network shares and the iSCSI logins that have failed at boot, each on a host from
+// `open`, until all have succeeded or ctx ends. `marks` is a directory that is emptied at boot.
+func AttachLate(ctx context.Context, open func() Host, marks string, log *slog.Logger) {
+	var wg sync.WaitGroup
+	for _, a := range open().attachments() {
+		mark := filepath.Join(marks, url.PathEscape(a.name))
+		if _, err := os.Stat(mark); err == nil {
+			continue
+		}
+		wg.Go(func() {
+			if !open().attach(ctx, a, log) {
+				return
+			}
+			if err := errors.Join(os.MkdirAll(marks, 0o755), os.WriteFile(mark, []byte("1\n"), 0o644)); err != nil {
+				log.Warn("cannot note that the storage is attached", "storage", a.name, "err", err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// attach reports whether the storage has become present, or is no longer configured.
+func (h Host) attach(ctx context.Context, a attachment, log *slog.Logger) bool {
+	missing := func(o attachment) bool { return o.name == a.name && !o.present }
+	for first := true; slices.ContainsFunc(h.attachments(), missing); first = false {
+		_, err := h.System.Run(ctx, a.command...)
+		if err == nil {
+			log.Info("attached storage that was missing at boot", "storage", a.name)
+			break
+		}
+		if first {
+			log.Warn("storage is missing since the boot; retrying", "storage", a.name, "err", err)
+		}
+		if wait.Sleep(ctx, latePause) != nil {
+			return false
+		}
+	}
+	return true
+}

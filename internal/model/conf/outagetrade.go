@@ -1,0 +1,42 @@
+package conf
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/timing"
+)
+
+// ChangeOutageTimeout is the command that changes outage_timeout.
+const ChangeOutageTimeout = "ccs --change rm outage_timeout=SECONDS --activate"
+
+// WatchdogFailover returns the time from a node's loss of power until fence_watchdog succeeds, if its watchdog device
+// has the configured timeout.
+func (c *Config) WatchdogFailover() time.Duration {
+	t := timing.Derive(c.Timing())
+	detected := c.Totem.Token + t.Consensus
+	wait := t.Watchdog + timing.DeviceTimeout
+	if c.HasWitness() {
+		wait = min(wait, timing.Ended(c.QuorumDisk.RingLease, c.WatchdogTimeout))
+	}
+	return detected + max(wait, timing.OutageWait(c.Outage().Limit, 0), c.FenceDaemon.PostFailDelay)
+}
+
+// OutageTrade states what the value of outage_timeout gains and costs. It returns "" if the setting is absent and no
+// node has a fence_watchdog method, or if no node can lose quorum.
+func (c *Config) OutageTrade() string {
+	byWatchdog := slices.ContainsFunc(c.Nodes, c.ReliesOnWatchdog)
+	if len(c.Nodes) < 2 || c.OutageTimeout == 0 && !byWatchdog {
+		return ""
+	}
+	text := fmt.Sprintf("guests keep running through a network outage of up to %.0f s", c.OutageTimeout.Seconds())
+	if c.OutageTimeout == 0 {
+		text = "a node destroys its guests when it loses quorum, as in a reboot of the switch"
+	}
+	if byWatchdog {
+		text += fmt.Sprintf("; if a host fails together with its fence device, its guests restart after %.0f s", math.Round(c.WatchdogFailover().Seconds()))
+	}
+	return text
+}

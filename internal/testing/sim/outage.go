@@ -1,0 +1,111 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
+)
+
+// switchOutages is the state of I27: an outage of the network that ends within outage_timeout stops no guest, unless a
+// quorum could reach its node's fence device during the outage.
+type switchOutages struct {
+	began     bool
+	endsAt    int64
+	excessive bool // another fault has happened, or an outage that I27 does not cover
+}
+
+// harmless are the commands beside which I27 is checked.
+var harmless = []string{"brief", "switch", "runs", "migrate", "snapshot", "freeze", "unfreeze", "drain", "undrain", "lock", "unlock", "clock", "guest", "hold"}
+
+// firstAttempt is the time within which a quorum has noticed a loss, and its first fence agent has ended.
+const firstAttempt = 15_000
+
+// rebootSwitch plays `switch MS SKEW [storage]`. All hosts lose each other and the fence devices, and with `storage`
+// also their disks and the witness. The fence devices return after MS, and the hosts within another SKEW.
+func (s *Sim) rebootSwitch(o order) {
+	lasts, _ := strconv.ParseInt(o.args[0], 10, 64)
+	skew, _ := strconv.ParseInt(o.args[1], 10, 64)
+	storage, c, sw := slices.Contains(o.args, "storage"), s.conf(), &s.switchOutages
+	rejoined := lasts + skew + timing.Derive(c.Timing()).Membership.Milliseconds()
+	inTime := lasts >= firstAttempt && skew <= timing.PortSkew.Milliseconds() && rejoined <= c.OutageTimeout.Milliseconds()
+	sw.excessive = sw.excessive || !inTime || s.now < sw.endsAt+30_000
+	sw.began, sw.endsAt = true, max(sw.endsAt, s.now+lasts+skew)
+	for _, h := range s.hosts {
+		down := lasts + pick(s.rng, 0, skew, between(s.rng, 0, skew))
+		h.group, h.portDownUntil = int(h.ID)+1, s.now+down
+		s.after(down, func() {
+			if h.portDownUntil <= s.now {
+				h.group = 0
+				s.topology()
+			}
+		})
+		if storage {
+			down += between(s.rng, 0, pick[int64](s.rng, 0, 5000, 90_000)) // the client's next retry
+			s.faultWitness(order{nodes: []*host{h}, args: []string{"stalls"}, number: int(down)})
+			h.setNeed("io", true, nil)
+			s.after(down, func() { h.setNeed("io", false, nil) })
+		}
+	}
+	s.topology()
+}
+
+func (h *host) portDown() bool { return h.portDownUntil > h.s.now && !h.s.faultsOff }
+
+// checkOutlasted is I27 for a hard stop or a fencing.
+func (s *Sim) checkOutlasted(h *host, what string) {
+	if sw := s.switchOutages; sw.began && !sw.excessive {
+		s.fail("I27", "an outage that ends in time harms node %d: %s", h.ID, what)
+	}
+}
+
+// addOutages makes a schedule in which only the switch fails.
+func (p *Schedule) addOutages(r *rand.Rand, g generator) {
+	at := int64(0)
+	for range pick(r, 1, 1, 2) {
+		at += 40_000
+		for range r.IntN(3) {
+			p.addKind(g, pick(r, kind{"migrate VM on N at O", ""}, kind{"snapshot VM", ""}, kind{"freeze VM at N", ""}, kind{"drain at N", ""},
+				kind{"clock N {-7200|7200}", ""}, kind{"guest VM {idle|reports}", ""}), at+between(r, -8000, 8000), 1000)
+		}
+		lasts, skew := between(r, firstAttempt, pick[int64](r, 40_000, 140_000)), pick[int64](r, 0, 20_000, 30_000)
+		p.add(at, fmt.Sprint("switch ", lasts, " ", skew, pick(r, "", " storage")))
+		at += lasts + skew + 90_000
+	}
+	p.add(at+60_000, "brief")
+}
+
+// setOutageTimeout plays `outage_timeout SECONDS at NODE`.
+func (s *Sim) setOutageTimeout(at *host, seconds int) {
+	if at.proc == nil {
+		return
+	}
+	editor, _ := conf.Edit("cluster.conf", []byte(at.proc.core.Text())) // the file is active
+	rm, _ := editor.Root().First("rm")
+	rm.Set("outage_timeout", strconv.Itoa(seconds))
+	editor.Bump()
+	s.longestOutage = max(s.longestOutage, time.Duration(seconds)*time.Second)
+	s.ask(at, &request{verb: "update"}, func(id string) rgmanager.Event {
+		return rgmanager.Proposed{ID: id, From: at.ID, At: s.time().UnixMilli(), By: "root", Text: string(editor.Bytes())}
+	})
+}
+
+// outageLimit returns the longest timing.Outage.Limit of any cluster.conf so far, in milliseconds.
+func (s *Sim) outageLimit() int64 {
+	set := s.conf().Timing()
+	set.Outage = max(set.Outage, s.longestOutage)
+	return timing.DeriveOutage(set, s.conf().HasServiceTrees()).Limit.Milliseconds()
+}
+
+// NewKeeping gives outage_timeout to the clusters of other generators, which have fabric fencing, arbiters and services.
+func NewKeeping(seed uint64) *Schedule {
+	r := rand.New(rand.NewPCG(seed, 27<<32))
+	p := pick(r, New, New, NewServices, NewFaults, NewDevice, NewMaintenance, NewRolling, NewHangs)(seed)
+	p.settings.limits += fmt.Sprintf(` outage_timeout="%d"`, pick(r, 5, 30, 45))
+	return p
+}
