@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/model/timing"
 )
 
@@ -24,18 +25,24 @@ func BenchmarkPulledCord(b *testing.B) {
 	for _, setting := range []struct {
 		name     string
 		watchdog time.Duration
-		cman, rm string // attributes in cluster.conf
+		nodes    int
+		cman, rm string // attributes in cluster.conf, if they differ from those of ccs --setup
 	}{
-		{"default", timing.DeviceTimeout, "", ""},
-		{"fast", 5 * time.Second, `quorum_dev_poll="3000"`, `watchdog_timeout="5"`},
+		{"default", timing.DeviceTimeout, 2, "", ""},
+		{"three", timing.DeviceTimeout, 3, "", ""},
+		{"short", timing.DeviceTimeout, 2, "", `outage_timeout="0"`},
+		{"fast", 5 * time.Second, 2, `quorum_dev_poll="3000"`, `outage_timeout="0" watchdog_timeout="5"`},
 	} {
 		b.Run(setting.name+"/fangnetz", func(b *testing.B) {
-			l := cordRack(b, setting.watchdog)
-			startWitnessPair(b, l, setting.cman, setting.rm)
+			l := cordRack(b, setting.nodes, setting.watchdog)
+			startCordCluster(b, l, setting.cman, setting.rm)
 			measurePulledCord(b, l, fencedByCmand)
 		})
+		if setting.rm == "" {
+			continue // sbd has no counterpart of outage_timeout
+		}
 		b.Run(setting.name+"/pacemaker", func(b *testing.B) {
-			l := cordRack(b, setting.watchdog)
+			l := cordRack(b, setting.nodes, setting.watchdog)
 			pacemakerGuest(b, l.Hosts, Guest{Name: "vm2", Unit: 2}, cordToken, pacemakerWithSBD(b, l, setting.watchdog))
 			measurePulledCord(b, l, fencedBySBD)
 		})
@@ -45,9 +52,9 @@ func BenchmarkPulledCord(b *testing.B) {
 // sbdDisk is a shared disk of the hosts of cordRack.
 const sbdDisk = "/dev/mapper/sbd"
 
-// cordRack returns two running hosts with simulated watchdog devices.
-func cordRack(b *testing.B, watchdog time.Duration) *Lab {
-	l := rack(b, 2, programs(b)...)
+// cordRack returns running hosts with simulated watchdog devices.
+func cordRack(b *testing.B, nodes int, watchdog time.Duration) *Lab {
+	l := rack(b, nodes, programs(b)...)
 	_, err := l.AddVolume(b.Context(), "sbd", 4<<20)
 	must(b, err)
 	for _, h := range l.Hosts {
@@ -57,14 +64,23 @@ func cordRack(b *testing.B, watchdog time.Duration) *Lab {
 	return l
 }
 
-// startWitnessPair runs vm2 on host2 of a pair that has a witness, and fences by BMC and then by watchdog.
-func startWitnessPair(b *testing.B, l *Lab, cman, rm string) {
-	text := pairConf(l, 1, cordToken, "<cman "+cman+"/>", `<vm name="vm2" autostart="0"/>`)
-	text, err := l.AddWitness(b.Context(), strings.ReplaceAll(text, "<rm>", "<rm "+rm+">"))
-	must(b, err)
-	startPair(b, l, text)
+// startCordCluster runs vm2 on host2, with the file of ccs --setup.
+func startCordCluster(b *testing.B, l *Lab, cman, rm string) {
+	text := string(setup.Recommended("cord", setupNodes(l.Hosts), sbdDisk))
+	if rm != "" {
+		text = strings.NewReplacer(`outage_timeout="180"`, rm, "<totem", "<cman "+cman+"/><totem").Replace(text)
+	}
+	text = strings.Replace(text, "/>\n</cluster>", `><vm name="vm2" autostart="0"/></rm></cluster>`, 1)
+	run(b, l.Hosts[0], "sh", "-c", "echo y | mkqdisk -l cord -c "+sbdDisk)
+	for _, h := range l.Hosts {
+		must(b, h.WriteFile(confFile, text, 0o640))
+		run(b, h, "sh", "-c", "virsh capabilities; setsid /usr/sbin/cmand </dev/null >>/var/log/cmand.log 2>&1 &")
+	}
+	run(b, l.Hosts[1], "timeout", "120", "sh", "-c", "until clustat -s vm:vm2 | grep disabled; do sleep 1; done")
 	benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
-	awaitOnEach(b, deviceVotes, l.Hosts...)
+	if len(l.Hosts) == 2 {
+		awaitOnEach(b, deviceVotes, l.Hosts...)
+	}
 }
 
 var fenceSuccess = regexp.MustCompile(`time=(\S+) .*fence \S+ success`)

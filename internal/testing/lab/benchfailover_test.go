@@ -100,7 +100,7 @@ func pacemakerGuest(b *testing.B, nodes []*Host, g Guest, token int, p pacemaker
 
 // awaitRecovery returns when libvirt has started vm2 on the survivor, after the power cut.
 func awaitRecovery(b *testing.B, survivor *Host, cut time.Time) (started time.Time) {
-	eventually(b, 3*time.Minute, "the guest starts on "+survivor.Name, func() string {
+	eventually(b, 5*time.Minute, "the guest starts on "+survivor.Name, func() string {
 		var err error
 		if started, err = survivor.Started("vm2"); err != nil || started.Before(cut) {
 			return fmt.Sprint("not started; error: ", err)

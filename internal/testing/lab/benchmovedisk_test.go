@@ -12,7 +12,7 @@ import (
 // BenchmarkMoveDisk moves a full disk of 2 GiB on the share of a pair, with clusvcadm and virsh in turn.
 // The pause is the time between libvirt's events.
 func BenchmarkMoveDisk(b *testing.B) {
-	l := cordRack(b, timing.DeviceTimeout)
+	l := cordRack(b, 2, timing.DeviceTimeout)
 	owner, w := l.Hosts[0], writer{name: "web", share: newShare(b, "pair")}
 	for _, h := range l.Hosts {
 		w.share.mount(b, h)

@@ -32,8 +32,10 @@ type nfsWrite struct {
 	boot, count int
 }
 
-func (r *sanRig) nfsWrites() (all []nfsWrite) {
-	for line := range strings.Lines(r.log(r.host1, "writes")) {
+func (r *sanRig) nfsWrites() []nfsWrite { return r.nfsWritesOn(r.host1) }
+
+func (r *sanRig) nfsWritesOn(server *Host) (all []nfsWrite) {
+	for line := range strings.Lines(r.log(server, "writes")) {
 		var w nfsWrite
 		if _, err := fmt.Sscan(line, &w.at, &w.boot, &w.count); err == nil && strings.HasSuffix(line, "\n") {
 			all = append(all, w)
@@ -44,23 +46,31 @@ func (r *sanRig) nfsWrites() (all []nfsWrite) {
 
 const nfsVM = `<vm name="vm1" xmlfile="/root/vm1.xml" autostart="0"/>`
 
-// formOnNFS starts a cluster whose nfsVM has its image on the server host1. Each host runs `prepare` before cmand.
-func (r *sanRig) formOnNFS(t *testing.T, config, prepare string) {
-	exports, fstab, driver := storageGuideBlocks(t, "NFS")
-	_, exportOptions, _ := strings.Cut(strings.TrimSuffix(exports, ")\n"), "(")
+func writerImage(t *testing.T) []byte {
 	image := make([]byte, 1<<20)
 	copy(image, writerCode)
 	copy(image[510:], "\x55\xaa")
 	_, err := binary.Encode(image[512:], binary.LittleEndian, writerSector{})
-	r.check(t, err)
-	r.check(t, r.host1.WriteFile("/root/vm1.img", string(image), 0o644))
-	for _, h := range r.Hosts {
-		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", config, 0o640))
-		r.check(t, h.WriteFile("/root/vm1.xml", `<domain type="qemu"><name>vm1</name><memory unit="MiB">16</memory>
+	must(t, err)
+	return image
+}
+
+// smallWriterVM completes the beginning of a <disk> to the definition of vm1.
+func smallWriterVM(disk string) string {
+	return `<domain type="qemu"><name>vm1</name><memory unit="MiB">16</memory>
 <os><type arch="x86_64" machine="pc">hvm</type></os><features><acpi/><tcg><tb-cache unit="MiB">8</tb-cache></tcg></features>
 <devices><controller type="usb" model="none"/><memballoon model="none"/>
-<disk type="file">`+strings.Replace(driver, "qcow2", "raw", 1)+`<source file="/srv/images/vm1.img"/><target dev="hda" bus="ide"/></disk>
-</devices></domain>`, 0o644))
+` + disk + `<target dev="hda" bus="ide"/></disk></devices></domain>`
+}
+
+// formOnNFS starts a cluster whose nfsVM has its image on the server host1. Each host runs `prepare` before cmand.
+func (r *sanRig) formOnNFS(t *testing.T, config, prepare string) {
+	exports, fstab, driver := storageGuideBlocks(t, "NFS")
+	_, exportOptions, _ := strings.Cut(strings.TrimSuffix(exports, ")\n"), "(")
+	r.check(t, r.host1.WriteFile("/root/vm1.img", string(writerImage(t)), 0o644))
+	for _, h := range r.Hosts {
+		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", config, 0o640))
+		r.check(t, h.WriteFile("/root/vm1.xml", smallWriterVM(`<disk type="file">`+strings.Replace(driver, "qcow2", "raw", 1)+`<source file="/srv/images/vm1.img"/>`), 0o644))
 		r.check(t, h.PowerOn(t.Context()))
 	}
 	for _, h := range r.Hosts {

@@ -11,7 +11,7 @@ import (
 // TestWitness recovers the guest of a node whose BMC does not answer.
 func TestWitness(t *testing.T) {
 	p := newWitnessPair(t, "vm1")
-	p.form(t, "<rm ", `<rm inquorate_timeout="600" `) // so that only the leases can end a guest in time
+	p.form(t, `outage_timeout="180"`, `inquorate_timeout="600"`) // so that only the leases can end a guest in time
 	guest := p.guests[0]
 	recovered := func(t *testing.T, on *Host, failed time.Time) {
 		first := guest.awaitWrite(t, witnessDeadline, failed, on).at

@@ -48,15 +48,12 @@ func TestWitnessStalls(t *testing.T) {
 		p.awaitWhole(t)
 	})
 	p.step(t, "the peer was shut down", func(t *testing.T) {
-		awaitScript(t, p.host2, "clusvcadm --drain "+p.host2.ClusterName()) // the report of the hang may still be current
-		shell(t, p.host2, "echo '#!/bin/sh' >/root/systemctl")              // the next signal is a stop
-		stopCmand(t, p.host2)
-		must(t, p.host2.PowerOff())
+		p.shutDown(t, p.host2)
 		p.awaitGuests(t, p.host1, p.guests...)
 		defer p.spared(t, p.host1, p.guests...)()
 		defer keepsQuorum(t, p.host1)()
 		p.share.set(t, storageHung, p.host1)
-		time.Sleep(timing.StorageRestart)
+		time.Sleep(p.conf.QuorumDisk.LoneLease + 30*time.Second)
 		p.share.set(t, storageOK, p.host1)
 	})
 }
@@ -97,7 +94,7 @@ func (p *witnessPair) restartDaemons(t *testing.T, hosts ...*Host) {
 func TestWitnessRestarts(t *testing.T) {
 	prereq.Long(t)
 	p := newWitnessPair(t, "vm1", "vm2")
-	p.form(t)
+	p.form(t, noOutageTimeout...) // so that only the leases keep the guests
 	p.place(t, p.host1, p.guests[0])
 	p.place(t, p.host2, p.guests[1])
 	p.step(t, "pair", func(t *testing.T) {

@@ -20,10 +20,10 @@ import (
 )
 
 // witnessDeadline bounds one recovery of a witnessPair.
-const witnessDeadline = 4 * time.Minute
+const witnessDeadline = 5 * time.Minute
 
 // witnessPair is a pair as ccs --setup writes it. Its witness lies beside the images of its writer guests.
-// A host that boots starts cmand only in bringUp.
+// A host that boots starts cmand only in bringUp. In a rack of three hosts, it is their cluster, without a witness.
 type witnessPair struct {
 	*story
 	share   *share
@@ -62,6 +62,9 @@ func witnessPairIn(t *testing.T, l *Lab, guests ...string) *witnessPair {
 	return p
 }
 
+// noOutageTimeout is the edit for form that gives the fast failover after a pulled cord.
+var noOutageTimeout = []string{` outage_timeout="180"`, ""}
+
 // form starts the cluster. `edits` are pairs of an old and a new text in cluster.conf.
 func (p *witnessPair) form(t *testing.T, edits ...string) {
 	t.Helper()
@@ -70,17 +73,20 @@ func (p *witnessPair) form(t *testing.T, edits ...string) {
 	p.awaitWhole(t)
 }
 
-func (p *witnessPair) configure(t *testing.T, edits ...string) {
-	t.Helper()
-	var nodes []setup.Node
-	for _, h := range p.Hosts {
+func setupNodes(hosts []*Host) (nodes []setup.Node) {
+	for _, h := range hosts {
 		nodes = append(nodes, setup.Node{Name: h.ClusterName(), Address: h.PowerAddress(), User: PowerUser, Password: PowerPassword, Cipher: "3"})
 	}
+	return nodes
+}
+
+func (p *witnessPair) configure(t *testing.T, edits ...string) {
+	t.Helper()
 	vms := ""
 	for _, w := range p.guests {
 		vms += fmt.Sprintf(`<vm name=%q autostart="0"><action name="stop" timeout="2"/></vm>`, w.name)
 	}
-	text := string(setup.Recommended("pair", nodes, p.witness))
+	text := string(setup.Recommended("pair", setupNodes(p.Hosts), p.witness))
 	for edit := range slices.Chunk(append(edits, "/>\n</cluster>", ">"+vms+"</rm></cluster>"), 2) {
 		if !strings.Contains(text, edit[0]) {
 			t.Fatalf("cluster.conf lacks %q:\n%s", edit[0], text)
@@ -147,6 +153,12 @@ func (p *witnessPair) await(t *testing.T, h *Host, what string, holds func(pairS
 // awaitWhole waits until both nodes are members and use the witness. It returns the master.
 func (p *witnessPair) awaitWhole(t *testing.T) *Host {
 	t.Helper()
+	if len(p.Hosts) > 2 {
+		for _, h := range p.Hosts {
+			awaitMatch(t, h, `(?s)Status: Quorate(.*Online.*rgmanager){3}`, "clustat")
+		}
+		return nil
+	}
 	var st pairStatus
 	for _, h := range p.Hosts {
 		st = p.await(t, h, "votes with its peer", func(st pairStatus) bool {

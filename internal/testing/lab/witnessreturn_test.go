@@ -31,13 +31,12 @@ func TestWitnessReturns(t *testing.T) {
 	p.form(t, shortJoin...)
 	guest := p.guests[0]
 	p.place(t, p.host1, guest)
-	returns := func(t *testing.T, h *Host) time.Duration {
+	returns := func(t *testing.T, h *Host) {
 		allSucceed(t, p.host1.PowerOff(), p.host2.PowerOff())
 		p.bringUp(t, h)
 		began := time.Now()
 		first := p.awaitGuests(t, h, guest)
 		measured(t, "return to first write", began, first)
-		return first.Sub(began)
 	}
 	rejoin := func(t *testing.T) {
 		setBMCs(t, true, p.Hosts...)
@@ -60,12 +59,14 @@ func TestWitnessReturns(t *testing.T) {
 		}
 		rejoin(t)
 	})
-	p.step(t, "without the BMC, the lease of the node that was alone expires", func(t *testing.T) {
+	p.step(t, "without the BMC, an administrator ends that lease", func(t *testing.T) {
 		p.leaveAlone(t, p.host1)
 		setBMCs(t, false, p.host1)
-		if waited, least := returns(t, p.host2), p.conf.QuorumDisk.LoneLease; waited < least {
-			t.Errorf("the guest was started after %v; want at least %v", waited, least)
-		}
+		allSucceed(t, p.host1.PowerOff(), p.host2.PowerOff())
+		p.bringUp(t, p.host2)
+		awaitMatch(t, p.host2, "ran the cluster alone and is silent.*fence_ack_manual "+p.host1.ClusterName(), "clustat", "--check")
+		shell(t, p.host2, "echo absolutely | fence_ack_manual "+p.host1.ClusterName())
+		p.awaitGuests(t, p.host2, guest)
 		rejoin(t)
 	})
 	overlay := sharePath(p.share.name) + "/overlay"
