@@ -34,10 +34,26 @@ func defaultSettings(nodes, vms int, witness string) settings {
 // "wait 5000" a random pause of at most that many milliseconds.
 type kind struct{ begin, repair string }
 
-// The pool of all faults and requests has two parts. Most bugs need a rare state and an event that meets it, so each
-// schedule draws from both.
+// The pool of all faults and requests has states and events. Most bugs need a rare state and an event that meets it,
+// so each schedule draws from both.
 var (
-	states = []kind{
+	requestedStates = []kind{
+		{"freeze VM at N", "unfreeze VM at O"},
+		{"pause VM at N", "resume VM at O"},
+		{"drain at N", "undrain at N"},
+		{"lock at N", "unlock at O"},
+		{"maintenance-on at N", "maintenance-off at O"},
+		{"{hold|job} VM MS", ""},
+		{"{virsh-start|virsh-start|running|moved} VM N", ""},
+	}
+	// A fault excuses a hard stop, so planned work often comes before the incidents.
+	plannedWork = []kind{
+		{"shutdown {N|N|ALL}", "up ALL"},
+		{"{leave|stopall} N", "up ALL"},
+		{"move-disk VM {switching|storing} {nothing|cut|down} {0|50}", "heal"},
+		{"{running|moved} VM {N|O}; wait 30000; {stop|disable|restart} VM at N", "enable VM at O"},
+	}
+	faultyStates = []kind{
 		{"{mute|stuck} N MS", ""},
 		{"agent {fails|anyway|late|hangs|from1|lies|wrong} power N", "agent works N"},
 		{"fails {start|stop|stop|migrate} VM {N|ALL} {cleanly|anyway|lost}", "works start VM ALL; works stop VM ALL; works migrate VM ALL"},
@@ -51,13 +67,6 @@ var (
 		{"backup N", "down {N|N|ALL}; restore N; wait 20000; up {N|ALL}"},
 		{"backup ALL", "down ALL; restore ALL; up ALL"},
 		{"upgrade N older", "upgrade N"},
-		{"freeze VM at N", "unfreeze VM at O"},
-		{"pause VM at N", "resume VM at O"},
-		{"drain at N", "undrain at N"},
-		{"lock at N", "unlock at O"},
-		{"maintenance-on at N", "maintenance-off at O"},
-		{"{hold|job} VM MS", ""},
-		{"{virsh-start|virsh-start|running|moved} VM N", ""},
 		{"outage_timeout {0|20|240} at N", "outage_timeout {0|180} at O"},
 		{"witness stalls {N|ALL} MS", ""},
 		{"witness copied {N|ALL}", ""},
@@ -80,7 +89,6 @@ var (
 		{"cut N; wait 8000; {leave|shutdown|killed} N", "up N; heal"},
 		{"agent {lies|fails} power N; {stall|mute|hang} N MS; wait 1000; cut N", "heal; agent works N"},
 		{"{mute N MS|fails stop VM N cleanly|hold VM MS}; agent fails power N; cut N; wait 8000; leave N", ""},
-		{"{running|moved} VM {N|O}; wait 30000; {stop|disable|restart} VM at N", "enable VM at O"},
 		{"witness stalls N {5000|10000}; cut N; agent fails power N; wait 6000; hang N 20000; wait 8000; snapshot VM; wait 25000; down O", ""},
 		{"backup N; wait 40000; {cut|hang|stall} O 20000; wait 3000; {shutdown|down} N; wait 20000; restore N; up N; heal", ""},
 		{"{crash|poweroff} VM", ""},
@@ -124,8 +132,12 @@ func NewDefaults(seed uint64) *Schedule {
 		return p
 	}
 	drawn := draw(incidents, 2+r.IntN(3))
-	for _, k := range draw(states, 1+r.IntN(4)) {
+	for _, k := range slices.Concat(draw(requestedStates, r.IntN(3)), draw(faultyStates, r.IntN(4))) {
 		p.addKind(g, k, at+between(r, 0, pick[int64](r, 3000, 3000, 30_000)), pick[int64](r, 60_000, 150_000))
+	}
+	if r.IntN(2) == 0 {
+		p.addKind(g, pick(r, plannedWork...), at+5000, 30_000)
+		at += pick[int64](r, 5000, 40_000)
 	}
 	for range 2 + r.IntN(6) {
 		if at += between(r, 0, pick[int64](r, 200, 3000, 12_000, 12_000, 40_000)); r.IntN(12) == 0 {

@@ -201,7 +201,9 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 			continue
 		}
 		c, _ := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, a.Service, vmrecord.Current) // zero if there is none
-		if older := !c.Version.IsZero() && c.Version.Compare(a.Durable) < 0 && c.Version.Hash != a.Durable.Hash; older && p.core.Manager().Online().Has(h.ID) {
+		m := p.core.Manager()
+		mayTakeOver := m.Online().Has(h.ID) || s.set.twoNode && m.MustBeFenced(h.ID)
+		if older := !c.Version.IsZero() && c.Version.Compare(a.Durable) < 0 && c.Version.Hash != a.Durable.Hash; older && mayTakeOver {
 			s.fail("I19", "%s may resume on node %d before node %d has stored its record", a.Service, p.h.ID, h.ID)
 		}
 	}

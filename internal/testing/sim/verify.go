@@ -39,4 +39,9 @@ func (s *Sim) checkFenceVerified(p *process, ev rgmanager.Event) {
 	if f, ok := ev.(rgmanager.Fenced); ok && f.Error == "" && p.audible == (audibleVictim{f.Op, s.topologies}) {
 		s.fail("I8", "node %d reports node %d as fenced, although it still answers on the cluster network", p.h.ID, f.Victim)
 	}
+	if f, ok := ev.(rgmanager.Fenced); ok && f.Error == "" && s.set.hasWitness() && len(f.Attempts) > 0 && f.Attempts[0].Device == "power" {
+		if victim := s.host(f.Victim); victim.lied == p.h && !victim.lieHidden && victim.visiblyWrites(p.h) {
+			s.fail("I8", "node %d reports node %d as powered off, although it still writes to the witness", p.h.ID, f.Victim)
+		}
+	}
 }
