@@ -83,11 +83,11 @@ func checkProblems(st cluster.Status, report cluster.Protection) map[severity][]
 	}
 	add(checkCritical, !st.Quorate, strings.TrimSuffix("this node has no quorum: "+st.Waiting, ": "))
 	add(checkCritical, st.Manager.ServiceRefusal == cluster.TryAgain, "this node receives no cluster messages")
-	blocked := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Incident != nil && s.Incident.Kind == cluster.IncidentBlocked })
+	critical := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Incident != nil && s.Incident.Kind != cluster.IncidentDegraded })
 	for _, f := range st.Fencing {
 		name := st.NodeName(f.Node, "node "+f.Node.String())
 		add(checkCritical, f.Attempts > 0, name+" cannot be fenced: "+f.Cause())
-		add(checkCritical, blocked && f.Waiting != "", name+" awaits fencing: "+f.Waiting)
+		add(checkCritical, critical && f.Waiting != "", name+" awaits fencing: "+f.Waiting)
 		add(checkWarning, f.Attempts == 0, strings.TrimSuffix(name+" awaits fencing: "+f.Waiting, ": "))
 	}
 	for _, s := range st.Services {

@@ -150,7 +150,7 @@ func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 	defer g.mu.Unlock()
 	if !g.logged || g.armed != armed {
 		g.log.Info("the watchdog process kills the local VMs if this node loses quorum", "inquorate_timeout", c.InquorateTimeout,
-			"device", armed.Device, "device_timeout", armed.DeviceTimeout)
+			"outage_timeout", c.OutageTimeout, "device", armed.Device, "device_timeout", armed.DeviceTimeout)
 	}
 	g.vms, g.armed, g.logged = vms, armed, true
 	return nil

@@ -391,6 +391,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.startAudits(inner)
 	if d.o.Storage != nil {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })
+		d.wg.Go(func() { d.pauseDLM(inner) })
 	}
 	if d.o.Override != nil {
 		d.wg.Go(func() { d.override(inner, d.o.Override, d.Watch) })

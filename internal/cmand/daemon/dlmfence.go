@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 // dlmRejoinTimeout is how long DLM may wait for a cluster member before that member is fenced.
@@ -91,4 +92,21 @@ func (d *Daemon) requestDLMFence(ctx context.Context, node cluster.NodeID, evict
 		return &wire.Refusal{Code: wire.NoQuorum, Message: cmp.Or(r.Problem, r.Result.String())}
 	}
 	return err
+}
+
+// pauseDLM applies local.Core.PausesDLM. An earlier cmand may have left dlm_controld paused.
+func (d *Daemon) pauseDLM(ctx context.Context) {
+	for paused, known := false, false; wait.Sleep(ctx, wait.Aligned(time.Second)) == nil; {
+		var pause, decided bool
+		if d.query(ctx, func() { pause, decided = d.core.PausesDLM() }); !decided || known && pause == paused {
+			continue
+		}
+		if err := d.o.Storage.Host.PauseDLM(pause); err != nil {
+			d.log.Warn("cannot signal dlm_controld", "pause", pause, "err", err)
+			continue
+		}
+		if paused, known = pause, true; pause {
+			d.log.Warn("pausing dlm_controld; if the network was split, only one side's nodes continue, and the others are fenced")
+		}
+	}
 }

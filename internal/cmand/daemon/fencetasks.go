@@ -47,7 +47,9 @@ func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config)
 		x.Log("fence " + c.NodeName(a.Victim) + ": " + errWitnessed.Error())
 		return a.Witnessed()
 	}
-	x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
+	if canceled := err != nil && ctx.Err() != nil; !canceled {
+		x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
+	}
 	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
 	switch {
 	case ctx.Err() != nil && !a.Fabric:

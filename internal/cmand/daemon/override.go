@@ -117,7 +117,7 @@ func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 				o.complain(err)
 			} else {
 				o.logged = ""
-				o.log.Info("waiting for manual fence confirmation (fence_ack_manual)", "pipe", now.path, "nodes", strings.Join(now.victims, " "))
+				o.log.Info("accepting a manual fence confirmation (fence_ack_manual) for a node that is verified to be off", "pipe", now.path, "nodes", strings.Join(now.victims, " "))
 				lines, stop = o.read(ctx, pipe)
 			}
 		}

@@ -47,7 +47,7 @@ func (c *Core) swept(seen Polled) {
 	for _, svc := range c.Conf().Services {
 		name := svc.FullName()
 		if svc.VM != nil && seen.VMs[svc.Name].Running || slices.Contains(seen.Services, name) {
-			c.log(LevelWarn, "stopping the service, because no quorum has stored that this node disarms its watchdog", "service", name)
+			c.log(LevelWarn, "shutting the service down before cmand exits, because no quorum has stored that this node disarms its watchdog", "service", name)
 			c.execute(rgmanager.Stop{On: c.local, Service: name})
 		}
 	}

@@ -85,3 +85,23 @@ func (c *Core) StorageDemand(now time.Time) cluster.StorageDemand {
 	}
 	return demand
 }
+
+// PausesDLM reports whether dlm_controld must not run now. If `decided` is false, it stays as it is.
+//
+// When partitions with lockspaces merge, dlm_controld kills the corosync of the other side at once. That would cost
+// the quorum which the fencing of that side needs. With outage_timeout, it is therefore paused without quorum, when it
+// can do nothing anyway, and continues only on the side that keeps its guests.
+func (c *Core) PausesDLM() (pause, decided bool) {
+	m := c.replica.Manager()
+	switch report := c.storageReport(); {
+	case !report.DLM:
+		return false, false
+	case c.Conf().OutageTimeout == 0 || c.leaving || len(report.Lockspaces) == 0:
+		return false, true
+	case !c.lostAt.IsZero():
+		return true, true
+	case m == nil || !c.InStep() || !m.Quorate:
+		return false, false
+	}
+	return m.Merged(c.local), true
+}

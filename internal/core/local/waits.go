@@ -83,6 +83,9 @@ func (c *Core) missingVotes() string {
 			wayOut = "fence_ack_manual " + c.Conf().NodeName(d.Disk.Awaited)
 		}
 	}
+	if d := c.device; d != nil && d.Disk != nil && d.Disk.Rivalled {
+		return text + "; the other side is running, so repair the cluster network"
+	}
 	return text + "; repair that, or verify that every missing node is off and run '" + wayOut + "'"
 }
 

@@ -80,6 +80,9 @@ func (m *Manager) makeVictim(id cluster.NodeID, v victim, delay time.Duration) {
 		m.applyManualFence(id)
 	case v.Suspected:
 		m.awaitInquiry(id, delay)
+	case m.awaitsReturn(id, delay) && m.mayShareOutage(id):
+		n.Victim.Unreached = true
+		m.inquire(id)
 	case delay > 0:
 		m.startTimer(delay, fenceTimer, id)
 		m.askIfOff(id, delay)
@@ -149,7 +152,7 @@ type victim struct {
 	Suspected bool `json:",omitempty"`
 	// Unreached is set while the members wait for a fence device to answer; see outageend.go.
 	Unreached bool `json:",omitempty" since:"14"`
-	// WatchdogOnly is set if the next round must not cut the power, because the node may be booting.
+	// WatchdogOnly is set if the next round must not cut the power, because the node may be booting or about to rejoin.
 	WatchdogOnly bool `json:",omitempty" since:"14"`
 }
 

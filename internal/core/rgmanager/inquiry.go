@@ -109,6 +109,9 @@ func (m *Manager) inquire(id cluster.NodeID) {
 		m.suspendFencing(id)
 		return
 	}
+	if m.givesUpDevices(id) {
+		return
+	}
 	m.awaitInquiry(id, inquiryPause)
 	v := m.node(id).Victim
 	m.do(Inquire{Op: v.Inquiry, On: m.lowestMember(), About: id, Power: v.Suspected || v.Unreached, Device: v.Unreached})

@@ -31,6 +31,7 @@ func (m *Manager) membership(ev View) {
 	if m.protocol < featureOutage {
 		m.dropOutageLimits()
 	}
+	m.markMerged(joined, wasOnline)
 	m.reassignWork(left)
 	m.interruptMoves(left)
 

@@ -17,15 +17,25 @@ import (
 
 func (m *Manager) portDelay() time.Duration { return timing.ReturnDelay(m.conf.Timing()) }
 
-func (m *Manager) longestOutage() time.Duration { return m.conf.OutageTimeout + timing.PortSkew }
+// longestOutage returns how long the members wait for a victim's fence devices to answer.
+func (m *Manager) longestOutage(id cluster.NodeID) time.Duration {
+	if m.watchdogMethod(id) >= 0 {
+		return m.conf.OutageTimeout // fence_watchdog waits for the rest
+	}
+	return m.conf.OutageTimeout + timing.PortSkew
+}
 
-// askIfOff asks once about a victim that was seen to fail and whose fencing is delayed.
+// awaitsReturn reports whether a victim's delay allows for the end of an outage.
+func (m *Manager) awaitsReturn(id cluster.NodeID, delay time.Duration) bool {
+	n, lengthened := m.node(id), delay > max(m.conf.FenceDaemon.PostFailDelay, inquiryPause)
+	return n.SeenToFail && !n.Online && lengthened && !m.conf.TwoNode && m.protocol >= featureOutage
+}
+
+// askIfOff asks once about such a victim.
 func (m *Manager) askIfOff(id cluster.NodeID, delay time.Duration) {
-	n := m.node(id)
-	awaitsReturn := n.SeenToFail && !n.Online && delay > max(m.conf.FenceDaemon.PostFailDelay, inquiryPause) && !m.conf.TwoNode
-	if awaitsReturn && m.protocol >= featureOutage {
-		n.Victim.Inquiry = m.nextOp()
-		m.do(Inquire{Op: n.Victim.Inquiry, On: m.lowestMember(), About: id, Power: true, Device: !m.ridesOutages()})
+	if v := &m.node(id).Victim; m.awaitsReturn(id, delay) {
+		v.Inquiry = m.nextOp()
+		m.do(Inquire{Op: v.Inquiry, On: m.lowestMember(), About: id, Power: true, Device: !m.ridesOutages()})
 	}
 }
 
@@ -45,27 +55,39 @@ func (m *Manager) adjustDelay(ev Inquired) {
 	m.startTimer(delay, fenceTimer, ev.About)
 }
 
-// mayShareOutage reports whether the members may be as cut off as a victim that they have failed to fence.
+// mayShareOutage reports whether the members may be as cut off as a victim.
 func (m *Manager) mayShareOutage(id cluster.NodeID) bool {
 	n := m.node(id)
-	recent := n.SeenToFail && m.Now-n.Victim.Since < m.longestOutage().Milliseconds()
+	recent := n.SeenToFail && m.Now-n.Victim.Since < m.longestOutage(id).Milliseconds()
 	return m.ridesOutages() && recent && !n.Online && !m.conf.HasNodeMajority(m.online())
 }
 
 // inquiredUnreached schedules the next round against a victim once it or its fence device answers.
 func (m *Manager) inquiredUnreached(ev Inquired) {
-	delay := m.portDelay()
 	switch {
 	case ev.Finding == FindingOff:
-		delay = 0
-	case ev.Finding != FindingNone || ev.DeviceAnswers || m.node(ev.About).Online:
-	case m.mayShareOutage(ev.About):
-		return
-	default:
-		delay = 0
+		m.endUnreached(ev.About, m.conf.FenceDaemon.PostFailDelay, false)
+	case ev.Finding != FindingNone || ev.DeviceAnswers:
+		m.endUnreached(ev.About, m.rejoinDelay(), false)
 	}
-	v := &m.node(ev.About).Victim
-	v.Unreached, v.Inquiry = false, Op{}
-	m.setNodeState(ev.About, fencePending)
-	m.startTimer(delay, fenceTimer, ev.About)
+}
+
+// givesUpDevices ends the wait for the fence devices of a victim if it is over, and reports that.
+func (m *Manager) givesUpDevices(id cluster.NodeID) bool {
+	switch n := m.node(id); {
+	case !n.Victim.Unreached || m.mayShareOutage(id):
+		return false
+	case n.Online:
+		m.endUnreached(id, m.rejoinDelay(), false)
+	default:
+		m.endUnreached(id, m.conf.FenceDaemon.PostFailDelay, true)
+	}
+	return true
+}
+
+func (m *Manager) endUnreached(id cluster.NodeID, delay time.Duration, watchdogOnly bool) {
+	v := &m.node(id).Victim
+	v.Unreached, v.Inquiry, v.WatchdogOnly = false, Op{}, watchdogOnly
+	m.setNodeState(id, fencePending)
+	m.startTimer(delay, fenceTimer, id)
 }

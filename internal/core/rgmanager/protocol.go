@@ -33,7 +33,7 @@ func (m *Manager) speak(protocol int) {
 	if m.protocol < featureOutage {
 		m.RepairedAt = 0
 		for _, n := range m.allNodes {
-			n.Victim.Unreached, n.Victim.WatchdogOnly = false, false
+			n.Victim.Unreached, n.Victim.WatchdogOnly, n.Shared.Merged = false, false, false
 		}
 	}
 	if m.protocol < featureReadStamp {

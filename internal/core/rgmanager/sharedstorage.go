@@ -31,6 +31,8 @@ type sharedStorage struct {
 	Unverified bool `json:",omitempty"`
 	// Evicted is set while the node is being removed from the membership at DLM's request.
 	Evicted bool `json:",omitempty"`
+	// Merged is set if the node has brought lockspaces from another partition, so that DLM needs it fenced.
+	Merged bool `json:",omitempty" since:"14"`
 }
 
 // StorageChanged reports the state of a node's shared storage. The first report after the node joins is part
@@ -167,7 +169,7 @@ func (m *Manager) LockHolder(id cluster.NodeID) LockHolder {
 // is still a member, it is evicted when ev.Evict names its incarnation. After a healed partition two members
 // request each other's fencing, and the first request wins.
 func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
-	if from := m.node(ev.From); !m.Quorate || !from.isMember() || from.fabricFenced() || from.Shared.Evicted {
+	if from := m.node(ev.From); !m.Quorate || !from.isMember() || from.fabricFenced() || from.Shared.Evicted || m.Merged(ev.From) {
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.NoQuorum})
 		return
 	}
@@ -180,6 +182,23 @@ func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
 		n.Shared.Evicted = true
 		m.do(Evict{On: ev.From, Victim: ev.Node})
 	}
+}
+
+// markMerged finds the joined nodes whose lockspaces have been apart from those of the other members.
+func (m *Manager) markMerged(joined, wasOnline cluster.NodeIDs) {
+	holds := func(id cluster.NodeID) bool { return len(m.Storage(id).Lockspaces) > 0 }
+	contested := m.ridesOutages() && !m.conf.TwoNode && slices.ContainsFunc(wasOnline, holds)
+	for _, id := range joined {
+		n := m.node(id)
+		n.Shared.Merged = !n.Rebooted && (n.Shared.Merged || contested && holds(id) && !wasOnline.Has(id))
+	}
+}
+
+// Merged reports whether DLM needs a member fenced, because of a healed partition. That ends if no other member has
+// the lockspaces any more.
+func (m *Manager) Merged(id cluster.NodeID) bool {
+	keeps := func(n *node) bool { return n.Online && !n.Shared.Merged && len(n.Shared.Report.Lockspaces) > 0 }
+	return m.node(id).Shared.Merged && m.anyNode(keeps)
 }
 
 // canSpare reports whether the other members keep quorum if a node is evicted. After an outage of the network, DLM

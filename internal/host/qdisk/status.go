@@ -61,7 +61,8 @@ func (e *Election) visible() Set {
 func (e *Election) Status() cluster.QuorumDevice {
 	return cluster.QuorumDevice{Kind: cluster.DeviceDisk, Votes: e.set.Votes, Problem: e.problem(), Decision: e.decision,
 		Disk: &cluster.DiskStatus{State: e.state().String(), Master: e.masterID(), Visible: e.visible().IDs(), Awaited: e.Awaited().Node,
-			Score: e.score.Points, MinScore: e.set.MinScore, MaxScore: e.set.MaxScore()}}
+			Rivalled: !e.stalled(e.decided) && e.claimants(e.others()&^e.ring.Members) != 0,
+			Score:    e.score.Points, MinScore: e.set.MinScore, MaxScore: e.set.MaxScore()}}
 }
 
 // StatusFile returns the contents of status_file, in the format of RHCS.

@@ -18,9 +18,7 @@ func (h Host) HeldLockspaces(final bool) ([]string, error) {
 	if !final || len(names) > 0 || err != nil {
 		return names, err
 	}
-	daemon := daemons[dlmControld]
-	daemon.LockFile = h.path(daemon.LockFile)
-	pid, err := daemon.PID()
+	pid, err := h.dlmPID()
 	if pid <= 0 {
 		return nil, err
 	}
@@ -39,4 +37,22 @@ func (h Host) readLockspaces() (names []string, err error) {
 		names = append(names, e.Name())
 	}
 	return names, err
+}
+
+func (h Host) dlmPID() (int, error) {
+	daemon := daemons[dlmControld]
+	daemon.LockFile = h.path(daemon.LockFile)
+	return daemon.PID()
+}
+
+// PauseDLM stops or continues dlm_controld, if that runs. It cannot hang on shared storage.
+func (h Host) PauseDLM(pause bool) error {
+	pid, err := h.dlmPID()
+	if pid <= 0 {
+		return err
+	}
+	if pause {
+		return unix.Kill(pid, unix.SIGSTOP)
+	}
+	return unix.Kill(pid, unix.SIGCONT)
 }

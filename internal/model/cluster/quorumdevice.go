@@ -32,6 +32,8 @@ type SplitDecision struct {
 type DiskStatus struct {
 	// Awaited is the silent node whose claim keeps this node from voting, or 0.
 	Awaited NodeID `json:"awaited,omitempty"`
+	// Rivalled is set while a node outside this partition writes heartbeats that claim the votes.
+	Rivalled bool `json:"rivalled,omitempty"`
 
 	Path       string            `json:"path"`    // empty if the disk was not found
 	State      string            `json:"state"`   // None, Initializing, Running or Master

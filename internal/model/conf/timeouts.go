@@ -21,7 +21,7 @@ const maxOutageTimeout = time.Hour
 // outageTimeout reads <rm outage_timeout>.
 func (r *reader) outageTimeout(rm *etree.Element, c *Config) {
 	if r.wholeSeconds(rm, "outage_timeout", &c.OutageTimeout); c.OutageTimeout > maxOutageTimeout {
-		r.fault(Unpushable, rm, "outage_timeout", "outage_timeout %.0f is ignored: expected 0 to %.0f seconds", c.OutageTimeout.Seconds(), maxOutageTimeout.Seconds())
+		r.fault(Unpushable, rm, "outage_timeout", "outage_timeout %.0f is too long: expected 0 to %.0f seconds", c.OutageTimeout.Seconds(), maxOutageTimeout.Seconds())
 		c.OutageTimeout = 0
 	}
 }

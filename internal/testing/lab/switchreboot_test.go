@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -64,6 +65,9 @@ func TestSwitchReboot(t *testing.T) {
 	p := defaultCluster(t, 3)
 	p.rebootSwitch(t, 15*time.Second, 5*time.Second, false, p.host1, func() {
 		awaitMatch(t, p.host1, `no quorum: this node cannot reach .*cman_tool expected.*keep running until \d\d:`, "clustat", "--check")
+		for _, command := range []string{"clustat", "clusvcadm -r vm:vm1"} { // on a terminal
+			awaitMatch(t, p.host1, "keep running until", "script", "-qc", command, "/dev/null")
+		}
 		p.endUnit(t, p.host2)
 		p.startUnit(t, p.host2)
 	})
@@ -93,19 +97,7 @@ func testSwitchOutages(t *testing.T, nodes int) {
 		p.setPorts(t, false, nodes == 2, p.host2)
 		awaitMatch(t, p.host1, "awaits fencing", "clustat", "--check")
 		run(t, p.host1, "ccs", "-i", "--change", "rm", "outage_timeout=0", "--activate")
-		eventually(t, witnessDeadline, "host2 has ended its guest", func() string {
-			copies := 0
-			for _, h := range p.Hosts {
-				copies += min(1, len(h.Processes(QEMU(guest.name))))
-			}
-			if len(p.host2.Processes(QEMU(guest.name))) == 0 {
-				return ""
-			} else if copies > 1 {
-				t.Fatal("the guest runs on two hosts")
-			}
-			time.Sleep(500 * time.Millisecond)
-			return "it runs"
-		})
+		p.awaitEnd(t, p.host2, guest)
 		if measured(t, "isolation to stop", cut, time.Now()); time.Since(cut) < p.conf.OutageTimeout {
 			t.Errorf("the guest was stopped after %v", time.Since(cut))
 		}
@@ -186,4 +178,36 @@ func TestMaintenanceWinnerDies(t *testing.T) {
 	shell(t, p.host2, "echo absolutely | fence_ack_manual "+p.host1.ClusterName())
 	run(t, p.host2, "clusvcadm", "--maintenance", "off")
 	p.awaitGuests(t, p.host2, p.guests...)
+}
+
+// TestCutOffDuringAnUpgrade cuts off the upgraded node of a pair. Its peer does not know outage_timeout.
+func TestCutOffDuringAnUpgrade(t *testing.T) {
+	prereq.Long(t)
+	l := rack(t, 2, programs(t)...)
+	(&story{Lab: l}).install(t, l.Hosts[0], previousCmand(t))
+	p := witnessPairIn(t, l, "vm1")
+	p.form(t)
+	p.place(t, p.host2, p.guests...)
+	awaitMatch(t, p.host2, "outage_timeout is not in effect: a member runs release 0.6", "cmand", "doctor", "--local")
+	setBMCs(t, false, p.host2)
+	p.setPorts(t, false, true, p.host2)
+	p.awaitEnd(t, p.host2, p.guests[0])
+	p.awaitGuests(t, p.host1, p.guests...)
+}
+
+// awaitEnd waits until a host has ended a guest, which no other host may have started by then.
+func (p *witnessPair) awaitEnd(t *testing.T, on *Host, guest writer) {
+	t.Helper()
+	runs := func(h *Host) bool { return len(h.Processes(QEMU(guest.name))) > 0 }
+	eventually(t, witnessDeadline, on.Name+" has ended its guest", func() string {
+		started := slices.ContainsFunc(p.Hosts, func(h *Host) bool { return h != on && runs(h) })
+		if !runs(on) {
+			return ""
+		}
+		if started {
+			t.Fatal("the guest runs on two hosts")
+		}
+		time.Sleep(200 * time.Millisecond)
+		return "it runs"
+	})
 }

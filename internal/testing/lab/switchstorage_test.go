@@ -148,8 +148,10 @@ func TestStorageSwitchDLM(t *testing.T) {
 		r.sh(t, h, "clusvcadm -e "+h.Name)
 	}
 	r.setLinks(t, (*Host).Cut, r.Hosts...)
-	r.sleep(40 * time.Second)
-	r.setLinks(t, (*Host).Mend, r.Hosts...)
+	r.sleep(30 * time.Second)
+	r.setLinks(t, (*Host).Mend, r.host1, r.host2)
+	r.sleep(portSkew)
+	r.setLinks(t, (*Host).Mend, r.Hosts[2])
 	kept := slices.Clone(r.Hosts)
 	for len(kept) > 1 {
 		off := func(h *Host) bool { return !h.On() }
@@ -161,7 +163,7 @@ func TestStorageSwitchDLM(t *testing.T) {
 	}
 	h := kept[0]
 	r.sh(t, h, "echo >/gfs/after; sync /gfs/after; clustat -s "+h.Name+" | grep '"+h.Name+"-.*started'")
-	if strings.Contains(r.log(h, "cmand.log"), "destroy service:"+h.Name) {
-		t.Errorf("%s has stopped its service", h.Name)
+	if log := r.log(h, "cmand.log"); strings.Contains(log, "destroy service:"+h.Name) || strings.Count(log, "Quorum Dissolved") != 1 {
+		t.Errorf("%s has stopped its service, or has lost quorum again", h.Name)
 	}
 }

@@ -39,17 +39,7 @@ func TestWitness(t *testing.T) {
 		isolated := p.share.set(t, storageHung, p.host2)
 		p.host2.Signal(syscall.SIGSTOP, Named("cmand"))
 		allSucceed(t, p.host2.Cut(t.Context(), Cluster), p.host2.Cut(t.Context(), Public))
-		eventually(t, witnessDeadline, "host2 has killed the guest", func() string {
-			started := len(p.host1.Processes(QEMU(guest.name))) > 0
-			if len(p.host2.Processes(QEMU(guest.name))) == 0 {
-				return ""
-			}
-			if started {
-				t.Fatal("the guest runs on both hosts")
-			}
-			time.Sleep(200 * time.Millisecond)
-			return "it runs"
-		})
+		p.awaitEnd(t, p.host2, guest)
 		measured(t, "isolation to kill", isolated, time.Now())
 		recovered(t, p.host1, isolated)
 		if logged(t, p.host2, "cmand.log", "has lost both its peer and the witness") == 0 {
