@@ -55,7 +55,7 @@ type Host struct {
 	CPU         string   // the CPU model; empty if unknown
 	Passthrough []string // the VMs that use host-passthrough, sorted
 
-	images    map[string]string // see ImageOf
+	Images    map[string]string // see ImageOf
 	emigrated map[string]bool
 	shutDown  map[string]bool
 	moves     map[string]*diskJournal
@@ -93,7 +93,7 @@ func (w *World) Host(id cluster.NodeID) *Host {
 	h := w.hosts[id]
 	if h == nil {
 		h = &Host{ID: id, Runs: map[string]*Run{}, Incoming: map[string]int{}, Defined: map[string]bool{}, TPM: map[string]int{}, broken: map[string][]string{}, w: w}
-		h.images, h.emigrated, h.moves = map[string]string{}, map[string]bool{}, map[string]*diskJournal{}
+		h.Images, h.emigrated, h.moves = map[string]string{}, map[string]bool{}, map[string]*diskJournal{}
 		h.shutDown = map[string]bool{}
 		w.hosts[id] = h
 	}

@@ -214,7 +214,7 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 	err = how.Do(func() {
 		delete(h.Runs, name)
 		delete(h.Defined, name)
-		to.TPM[name], to.images[name] = h.TPM[name], h.images[name]
+		to.TPM[name], to.Images[name] = h.TPM[name], h.Images[name]
 		delete(h.TPM, name)
 		to.Begin(name, *r)
 	})

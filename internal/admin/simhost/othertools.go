@@ -8,7 +8,7 @@ import (
 )
 
 // ImageOf returns the image of a VM's only disk on this host: that of the running guest, or else of its last run here.
-func (h *Host) ImageOf(service string) string { return cmp.Or(h.images[service], image(service)) }
+func (h *Host) ImageOf(service string) string { return cmp.Or(h.Images[service], image(service)) }
 
 // Busy returns the libvirt job of a VM.
 func (h Hypervisor) Busy(_ context.Context, name string) (job string, err error) {
@@ -81,7 +81,7 @@ func (h Hypervisor) SwitchDisk(_ context.Context, name string, mv cluster.DiskMo
 		}
 		j.move.Phase, j.paused = cluster.DiskStoring, true
 		r.Health.Fault, r.Health.Detail = cluster.FaultSuspended, "paused, user"
-		h.w.Content[mv.To], h.images[service] = h.w.Content[h.ImageOf(service)], mv.To
+		h.w.Content[mv.To], h.Images[service] = h.w.Content[h.ImageOf(service)], mv.To
 	})
 }
 
@@ -114,4 +114,4 @@ func (h *Host) WriteDisk(service string) {
 }
 
 // UseLastImage gives a VM that virsh starts on this host, or migrates to it, the image of its latest write.
-func (h *Host) UseLastImage(service string) { h.images[service] = h.w.lastImage[service] }
+func (h *Host) UseLastImage(service string) { h.Images[service] = h.w.lastImage[service] }

@@ -72,7 +72,7 @@ func (h Hypervisor) InstallState(_ context.Context, svc conf.Service, r vmrecord
 	return h.onState("install", svc.FullName(), func() {
 		h.TPM[svc.FullName()] = RecordedTPM(r)
 		for _, d := range r.Disks {
-			h.images[svc.FullName()] = d.Source
+			h.Images[svc.FullName()] = d.Source
 		}
 	})
 }

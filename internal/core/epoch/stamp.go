@@ -51,7 +51,8 @@ func (t *Tracker) Durable(v View) bool {
 // StoredSerial returns the serial for the stamp, or 0. Every node that the stamp's epochs accept has confirmed that
 // serial, so it may reach the disk at any later time, or never, and nothing waits for it.
 func (t *Tracker) StoredSerial(v View) int64 {
-	if !v.WritesEpochStamp() {
+	onlyJoining := !v.any(func(n Node) bool { return n.Member && t.Roster.Of(n.ID) != Joining })
+	if !v.WritesEpochStamp() || onlyJoining { // a later quorum does not count a joining node's serial
 		return 0
 	}
 	serial, rejectsAbsent := v.Serial, t.StampedEpoch >= t.Latest()

@@ -44,6 +44,7 @@ func (c *Core) swept(seen Polled) {
 		c.disarming.swept = false // a quorum has formed, and empties this node
 		return
 	}
+	c.holdStill() // a deferred order would block the stop
 	for _, svc := range c.Conf().Services {
 		name := svc.FullName()
 		if svc.VM != nil && seen.VMs[svc.Name].Running || slices.Contains(seen.Services, name) {

@@ -52,9 +52,9 @@ func (c *Core) followOutageLimit() {
 	if m == nil || !c.InStep() || !m.Quorate {
 		return
 	}
-	wanted, known := m.Outage().Limit, m.OutageLimit(c.local)
-	allowed := min(wanted, known)
-	if allowed > 0 && (m.FabricFenced(c.local) || len(m.UnawareOfOutages()) > 0) {
+	wanted, unreported := m.DueOutageLimit(c.local)
+	allowed := min(wanted, m.OutageLimit(c.local))
+	if m.FabricFenced(c.local) {
 		allowed = 0
 	}
 	if end := c.now.Add(allowed); o.until.After(end) {
@@ -64,7 +64,7 @@ func (c *Core) followOutageLimit() {
 		o.limit, c.heartbeatAt = allowed, c.now
 	}
 	ev := rgmanager.OutageAccepted{Node: c.local, Version: c.Conf().Version, Limit: wanted}
-	if due := ev != o.sent || c.now.Sub(o.sentAt) > maxLag; wanted != known && due && c.unsaved == nil {
+	if due := ev != o.sent || c.now.Sub(o.sentAt) > maxLag; unreported && due && c.unsaved == nil {
 		o.sent, o.sentAt = ev, c.now
 		c.multicast(ev)
 	}

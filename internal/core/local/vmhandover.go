@@ -36,7 +36,8 @@ func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 			return true
 		}
 	case rgmanager.Stop:
-		if role, _ := c.recordRole(a.Service); role.Holder && !a.Hard && t.isVM(a.Service) {
+		canPublish := !a.Hard && !(c.leaving && c.unsaved != nil)
+		if role, _ := c.recordRole(a.Service); role.Holder && canPublish && t.isVM(a.Service) {
 			c.afterRefresh([]string{a.Service}, func(map[string]error) { c.endTask(t, ev) })
 			return true
 		}

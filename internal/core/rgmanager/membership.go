@@ -159,9 +159,10 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	m.setNodeState(id, dormant)
 	m.forgetManualFence(id)
 	m.leavePowerAlone(id)
+	unchecked := n.Rebooted && m.RecordKeys[id].Incarnation != n.Incarnation
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	if m.protocol >= featureReadStamp {
-		n.Brought, n.Restored, n.Rebooted = member.Serial, false, n.BootID != "" && n.BootID != member.BootID
+		n.Brought, n.Restored, n.Rebooted = member.Serial, false, unchecked || n.BootID != "" && n.BootID != member.BootID
 	}
 	n.rejoin(member)
 	n.Shared.Evicted, n.Restarting = false, false

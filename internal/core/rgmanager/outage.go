@@ -51,9 +51,21 @@ func (m *Manager) UnawareOfOutages() cluster.NodeIDs {
 	return slices.DeleteFunc(slices.Clone(m.nodeIDs()), func(id cluster.NodeID) bool { _, known := m.OutageLimits[id]; return known })
 }
 
+// DueOutageLimit returns the limit that the Intent should hold for a member, and whether the member must report it.
+func (m *Manager) DueOutageLimit(id cluster.NodeID) (limit time.Duration, unreported bool) {
+	if m.ridesOutages() {
+		if unaware := m.UnawareOfOutages(); len(unaware.Without(id)) > 0 {
+			return 0, unaware.Has(id) || m.OutageLimit(id) > 0
+		}
+	}
+	limit = m.Outage().Limit
+	return limit, m.OutageLimit(id) != limit
+}
+
 func (m *Manager) outageAccepted(ev OutageAccepted) {
-	current := ev.Version == m.conf.Version && ev.Limit == m.Outage().Limit
-	if !current || !m.Quorate || !m.node(ev.Node).isMember() || m.OutageLimit(ev.Node) == ev.Limit {
+	due, unreported := m.DueOutageLimit(ev.Node)
+	current := ev.Version == m.conf.Version && ev.Limit == due
+	if !current || !unreported || !m.Quorate || !m.node(ev.Node).isMember() {
 		return
 	}
 	if m.OutageLimits == nil {

@@ -147,7 +147,7 @@ type node struct {
 	// Brought is the Member.Serial with which the node has joined. Restored is set if the stamp was ahead of that.
 	Brought  Time `json:",omitempty" since:"14"`
 	Restored bool `json:",omitempty" since:"14"`
-	// Rebooted is set if the node has booted between its latest two joins.
+	// Rebooted is set if the node has booted since an earlier cmand on it reported its VM records.
 	Rebooted bool `json:",omitempty" since:"14"`
 	// Drain holds the drain or undrain requests for the node that have not been answered yet.
 	Drain *drain `json:",omitempty"`

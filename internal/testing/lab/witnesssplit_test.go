@@ -55,7 +55,7 @@ func blockPing(t *testing.T, h *Host) {
 func TestWitnessSplits(t *testing.T) {
 	prereq.Long(t)
 	p := newWitnessPair(t, "vm1", "vm2", "vm3")
-	p.form(t)
+	p.form(t, noOutageTimeout...) // TestSwitchOutagesOfTwo has the loser that keeps its guests
 	const moreGuests, network = "runs more services", "still has its network"
 	partition := func(t *testing.T) func() { return func() { p.partition(t) } }
 
@@ -110,7 +110,7 @@ func TestWitnessSplits(t *testing.T) {
 func TestWitnessLoserLeaves(t *testing.T) {
 	prereq.Long(t)
 	p := newWitnessPair(t, "vm1")
-	p.form(t)
+	p.form(t, noOutageTimeout...) // so that cmand has no time to shut the guest down
 	loser := p.awaitWhole(t)
 	p.place(t, loser, p.guests...)
 	p.wins(t, p.peer(loser), "", func() {

@@ -107,6 +107,7 @@ var (
 		{"reboot {all|N} at O", ""},
 		{"move-disk VM {copying|switching|storing} {nothing|nothing|down|cut|killed|abort|crash|peer-killed} {0|50|200}", ""},
 		{"witness stalls ALL MS; break io ALL", "repair io ALL"},
+		{"witness stalls N {1|3000}; agent lies power ALL; cut N", "heal; agent works ALL"},
 		{"witness unplugged N; cut N", "heal"},
 	}
 )

@@ -19,7 +19,7 @@ const (
 
 var (
 	afterSplit = []check{i6FailureShown, i9Stopped, i9Ran, i10Idle, i11Lifted, i11Kept, i11Operation, i12Limits, i13Start, i13Kept, i15Paused, i15Stopped, i16Eviction,
-		i5UpdateKept, ruleNotFabricFenced, rulePlacement, ruleDrain, ruleOutlives, ruleCause, i21OneNode, i21Guest}
+		i5Monotonic, i5UpdateKept, ruleNotFabricFenced, rulePlacement, ruleDrain, ruleOutlives, ruleCause, i21OneNode, i21Guest}
 	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Kept, ruleMaintenance}
 )
 
@@ -90,7 +90,7 @@ var exemptions = []exemption{
 		ends:    whenWhole,
 		applies: until(twoNodeSplit),
 	}, {
-		name: "double-vote", from: append([]check{i5Monotonic, i15Rollback}, afterSplit...),
+		name: "double-vote", from: append([]check{i15Rollback}, afterSplit...),
 		reason:  "The quorum device voted for two partitions at once, so each has its own state.",
 		ends:    whenWhole,
 		applies: until(doubleVote),
@@ -453,12 +453,12 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "restored-majority", from: []check{i13Start},
-		reason: "A restored node completes a majority of nodes that lack the record. No quorum disk or roster shows that.",
+		reason: "A restored node completes a majority of nodes that lack the record, or outlives its two_node peer. No quorum disk or roster shows that.",
 		ends:   "when a node with that record joins, or the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool {
 			restored := func(h *host) bool { return h.ring == c.host.ring && h.diskReplaced && h.backup != nil }
-			byMajority := !c.host.listed.conf.DisjointQuorums()
-			return byMajority && slices.ContainsFunc(s.hosts, restored) && !s.quorumHasAcknowledged(c.host, c.service)
+			untraceable := !c.host.listed.conf.DisjointQuorums() || s.set.twoNode && s.set.file != ""
+			return untraceable && slices.ContainsFunc(s.hosts, restored) && !s.quorumHasAcknowledged(c.host, c.service)
 		},
 	}, {
 		name: "destroyed-by-restore", from: []check{i13Restore},

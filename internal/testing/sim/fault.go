@@ -348,7 +348,7 @@ func (s *Sim) update(at *host, services []string, nodes []*host) {
 	if next.file != "" {
 		text = next.editedFile()
 	}
-	s.ask(at, &request{verb: "update"}, func(id string) rgmanager.Event {
+	s.ask(at, &request{verb: "update", text: text}, func(id string) rgmanager.Event {
 		return rgmanager.Proposed{ID: id, From: at.ID, At: s.time().UnixMilli(), By: "root", Text: text}
 	})
 }

@@ -20,6 +20,7 @@ type backup struct {
 	disk    disk
 	defined map[string]bool
 	tpm     map[string]int
+	images  map[string]string
 }
 
 func (b backup) clone() backup {
@@ -28,10 +29,11 @@ func (b backup) clone() backup {
 		records[name] = maps.Clone(files)
 	}
 	b.disk.vmRecords, b.defined, b.tpm = records, maps.Clone(b.defined), maps.Clone(b.tpm)
+	b.images = maps.Clone(b.images)
 	return b
 }
 
-func (h *host) backUp() { h.backup = new(backup{h.disk, h.Defined, h.TPM}.clone()) }
+func (h *host) backUp() { h.backup = new(backup{h.disk, h.Defined, h.TPM, h.Images}.clone()) }
 
 // restore puts the backup on a host that is off.
 func (h *host) restore() {
@@ -42,7 +44,7 @@ func (h *host) restore() {
 			}
 		}
 		b, recorded := h.backup.clone(), h.s.recordedWrites()
-		h.disk, h.Defined, h.TPM, h.diskReplaced = b.disk, b.defined, b.tpm, true
+		h.disk, h.Defined, h.TPM, h.Images, h.diskReplaced = b.disk, b.defined, b.tpm, b.images, true
 		h.s.untraceable = map[string]int{}
 		for _, a := range h.s.unwitnessed {
 			if h.storedTPM(a.service) >= h.s.witnessed[a.service] {

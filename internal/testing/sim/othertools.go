@@ -231,7 +231,9 @@ func (s *Sim) forgetLostImage(h *host, name string) {
 // checkIdle checks in a cluster at rest that no VM counts as busy, and that every disk move has ended (I22).
 func (s *Sim) checkIdle(st cluster.Status) {
 	for _, svc := range st.Services {
-		if h := s.host(svc.Owner); svc.Busy != "" || svc.DiskMove.Active() || h != nil && len(h.DiskMoves()) > 0 {
+		h := s.host(svc.Owner)
+		busy := svc.Busy != "" || svc.DiskMove.Active() || h != nil && h.DiskMoves()[svc.Name].ID != ""
+		if busy && !s.exempt(i10Settled, subject{status: &st, service: svc.Name}) {
 			s.fail("I22", "%s is still busy (%q) or moving a disk (%+v)", svc.Name, svc.Busy, svc.DiskMove)
 		}
 	}

@@ -90,7 +90,7 @@ func (s *Sim) setOutageTimeout(at *host, seconds int) {
 	rm.Set("outage_timeout", strconv.Itoa(seconds))
 	editor.Bump()
 	s.longestOutage = max(s.longestOutage, time.Duration(seconds)*time.Second)
-	s.ask(at, &request{verb: "update"}, func(id string) rgmanager.Event {
+	s.ask(at, &request{verb: "update", text: string(editor.Bytes())}, func(id string) rgmanager.Event {
 		return rgmanager.Proposed{ID: id, From: at.ID, At: s.time().UnixMilli(), By: "root", Text: string(editor.Bytes())}
 	})
 }

@@ -12,6 +12,7 @@ import (
 type request struct {
 	verb      cluster.Verb // or update, acknowledge, fence_node
 	service   string
+	text      string // of an update
 	target    cluster.NodeID
 	at        int64
 	answered  bool
@@ -151,7 +152,7 @@ func (s *Sim) checkCause(w *request, r rgmanager.Reply) {
 func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 	switch w.verb {
 	case "update":
-		s.pushed[r.To] = p.core.Text()
+		s.pushed[r.To] = w.text
 	case cluster.Drain:
 		s.emptied(p, w)
 	case cluster.MaintenanceOn:

@@ -45,6 +45,9 @@ var errSilent = errors.New("the switch does not answer")
 func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([]cluster.Attempt, error) {
 	device, victim := h.s.device(a), h.s.host(a.Victim)
 	tried := []cluster.Attempt{{Method: device, Device: device}}
+	if canceledWait := device == "watchdog" && ctx.Err() != nil; !victim.gone && a.Op != (rgmanager.Op{}) && !canceledWait {
+		h.s.fences = append(h.s.fences, h.s.now)
+	}
 	err := h.fabricFence(device, victim, a)
 	switch {
 	case err != nil:
@@ -56,9 +59,6 @@ func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fenc
 }
 
 func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence) error {
-	if !victim.gone && a.Op != (rgmanager.Op{}) {
-		h.s.fences = append(h.s.fences, h.s.now)
-	}
 	if a.Op != (rgmanager.Op{}) { // else an administrator runs fence_node
 		h.s.checkFenced(victim, h.host)
 	}
