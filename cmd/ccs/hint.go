@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/model/conf"
 )
 
@@ -120,10 +121,16 @@ func (c *command) noteEdit(before, after string) {
 	}
 }
 
-// noteDropped names the attributes that an action such as --setrm has removed, because they were not repeated.
+// noteDropped names the attributes that an action such as --setrm has removed, because they were not repeated. A
+// script is warned too if it has removed a safety setting, which no file from RHCS has.
 func (c *command) noteDropped(element string, before, after []string) {
-	if dropped := slices.DeleteFunc(before, func(key string) bool { return slices.Contains(after, key) }); len(dropped) > 0 {
-		c.hint("This action replaces all attributes of <%s>, and has removed %s. ccs --change keeps the others.", element, strings.Join(dropped, ", "))
+	dropped := slices.DeleteFunc(before, func(key string) bool { return slices.Contains(after, key) })
+	lessSafe := element == "rm" && slices.ContainsFunc(setup.SafetySettings(), func(a conf.Attr) bool { return slices.Contains(dropped, a.Key) })
+	text := fmt.Sprintf("This action replaces all attributes of <%s>, and has removed %s. ccs --change keeps the others.", element, strings.Join(dropped, ", "))
+	if lessSafe {
+		fmt.Fprintln(c.stderr, "Warning: a safety setting is gone. "+text)
+	} else if len(dropped) > 0 {
+		c.hint("%s", text)
 	}
 }
 

@@ -20,7 +20,7 @@ func TestHintsOnlyOnATerminal(t *testing.T) {
 		"-f file -h n2 --incversion":        "Ignored -h",
 		"-f file --addvm db --activate":     "Ignored --activate",
 		"-f file --incversion":              "No setting has changed",
-		"-f file --setrm fault_timeout=90":  "has removed shutdown_policy, remember_state, fault_fencing, failback_delay",
+		"-f file --settotem join=60":        "has removed token",
 		"--addvm db":                        "vm:db added\nThe edit is not active yet",
 		"--addvm db --activate":             "vm:db added (will be started, or left running if it already runs)\nThe configuration is active.\n",
 		"--start":                           "cmand was already running",
@@ -41,6 +41,22 @@ func TestHintsOnlyOnATerminal(t *testing.T) {
 		}
 		if status[0] != status[1] || stdout[0] != stdout[1] || stderr[0] != "" || !strings.Contains(stderr[1], hint) {
 			t.Errorf("ccs %s: exit statuses %v, output %.200q, standard error %.500q; want %q on a terminal only", line, status, stdout, stderr, hint)
+		}
+	}
+}
+
+func TestScriptIsWarnedOfDroppedSafetySettings(t *testing.T) {
+	r := newPair(t)
+	r.terminal = false
+	os.WriteFile("file", []byte(r.active()), 0o600)
+	for _, step := range []struct{ options, want string }{
+		{"fault_timeout=90 status_poll_interval=5", "has removed shutdown_policy, remember_state, fault_fencing, failback_delay"},
+		{"fault_timeout=60", ""},
+		{"", "has removed fault_timeout"},
+	} {
+		status, stdout, stderr := r.ccs(t.Context(), "-i -f file --setrm "+step.options)
+		if status != 0 || stdout != "" || !strings.Contains(stderr, step.want) || (stderr == "") != (step.want == "") {
+			t.Errorf("--setrm %s: exit status %d, output %q, standard error %q; want %q", step.options, status, stdout, stderr, step.want)
 		}
 	}
 }

@@ -111,6 +111,12 @@ func CheckNames(name string, nodes []Node) (problems []string) {
 	return problems
 }
 
+// SafetySettings returns the attributes of <rm> in a new cluster.
+func SafetySettings() []conf.Attr {
+	return attrs("shutdown_policy", "migrate", "remember_state", "1", "fault_timeout", "60", "fault_fencing", "1", "failback_delay", "600",
+		"outage_timeout", "180", "start_guard", "1")
+}
+
 // Recommended returns the cluster.conf of a new cluster. `witness` is the path of a pair's witness, or empty.
 func Recommended(name string, nodes []Node, witness string) []byte {
 	editor := conf.New("cluster", attrs("name", name, "config_version", "1")...)
@@ -128,8 +134,7 @@ func Recommended(name string, nodes []Node, witness string) []byte {
 	if len(nodes) > 2 || witness != "" { // with two_node, an isolated node keeps quorum and does not reset itself
 		addWatchdogs(root, child(root, "clusternodes").Elements())
 	}
-	root.Add("rm", attrs("shutdown_policy", "migrate", "remember_state", "1", "fault_timeout", "60", "fault_fencing", "1", "failback_delay", "600",
-		"outage_timeout", "180", "start_guard", "1")...)
+	root.Add("rm", SafetySettings()...)
 	return indented(editor)
 }
 
