@@ -57,7 +57,7 @@ exit 0
 # A removal stops cmand, and so the services of this node, which start elsewhere.
 if [ "$1" = 0 ]; then
 	systemctl --no-reload disable luci.service cmannotifyd.service gfs2.service clvmd.service cmand.service
-	[ ! -d /run/systemd/system ] || systemctl stop luci.service cmannotifyd.service cmand.service
+	[ ! -d /run/systemd/system ] || systemctl stop luci.service cmannotifyd.service cmand.service ricci.service
 	rm -f /etc/libvirt/hooks/qemu.d/fangnetz # written by cmand, which it runs
 fi
 exit 0

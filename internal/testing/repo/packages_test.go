@@ -133,7 +133,7 @@ END`, `^403\n303\n$`, ``, ``},
 		{"the upgrades have kept libvirt's hooks", listHooks, `^fangnetz other\n$`, ``, ``},
 		{"a removal stops cmand and keeps what it knew", `echo state >/var/lib/cmand/epoch; dpkg --no-triggers --remove fangnetz
 			cat /var/lib/cmand/epoch /etc/default/cman; head -1 /usr/sbin/fence_ack_manual; ls /usr/sbin/fence_ack_manual.fence-agents 2>&1 || true`,
-			`state(.|\n)*#mine\n#!/bin/bash\n.*No such file`, `stop luci.service cmannotifyd.service cmand.service\n(.|\n)*unmask corosync.service`, ``},
+			`state(.|\n)*#mine\n#!/bin/bash\n.*No such file`, `stop luci.service cmannotifyd.service cmand.service ricci.service\n(.|\n)*unmask corosync.service`, ``},
 		{"the removal has deleted only cmand's hook", listHooks, `^other\n$`, ``, ``},
 		{"installed again, it is as before", install, `masked corosync.service`, ``, ``},
 		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o -path '/var/cache/fangnetz*' -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
@@ -198,7 +198,7 @@ func TestOldServiceNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"cman", "qdiskd", "rgmanager", "clvmd", "gfs2", "luci"} {
+	for _, name := range []string{"cman", "qdiskd", "rgmanager", "clvmd", "gfs2", "luci", "ricci"} {
 		if err := os.Symlink(script, filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -210,6 +210,7 @@ func TestOldServiceNames(t *testing.T) {
 		{"cman status", "cman is not running\n", 3},
 		{"rgmanager status", "rgmanager is stopped\n", 3},
 		{"qdiskd status", "qdiskd is stopped\n", 3},
+		{"ricci status", "ricci is stopped\n", 3},
 		{"cman condrestart", "", 0},
 		{"rgmanager start", "Starting Cluster Service Manager: [  OK  ]\n", 0},
 		{"rgmanager status", "rgmanager (pid 42) is running...\n", 0},
@@ -225,6 +226,8 @@ func TestOldServiceNames(t *testing.T) {
 		{"gfs2 condrestart", "", 0},
 		{"rgmanager reload", "", 3},
 		{"luci start", "Start luci... [  OK  ]\nPoint your web browser to https://node1:8084 (or equivalent) to access luci\n", 0},
+		{"luci status", "luci (pid 42) is running...\n", 0},
+		{"ricci status", "ricci (pid 42) is running...\n", 0},
 		{"luci stop", "Stop luci... [  OK  ]\n", 0},
 		{"cman", "Usage: " + dir + "/cman {start|stop|restart|reload|force-reload|condrestart|try-restart|status}\n", 2},
 	} {
