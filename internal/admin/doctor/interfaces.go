@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/sys/netlink"
 )
 
 // device is a network interface, as reported by `ip -json -details address`.
@@ -86,7 +86,7 @@ func (all interfaces) below(d device) device {
 		switch d.Info.Kind {
 		case "bridge":
 			for _, port := range all.ports(d.Name) {
-				if !slices.Contains(readiness.GuestPorts, port.Info.Kind) {
+				if !slices.Contains(netlink.GuestPorts, port.Info.Kind) {
 					next = &port
 					break
 				}

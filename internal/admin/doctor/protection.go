@@ -27,6 +27,10 @@ func unproven(report cluster.Protection) (found []cluster.Finding) {
 			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: d.Node, Check: "protection", Text: d.Text, Command: defectRemedies[d.Kind]})
 		}
 	}
+	for _, service := range report.Unproven {
+		found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Check: "protection",
+			Text: "the failover of " + service + " is unproven, because it has not run on every node", Command: "clusvcadm -r " + cluster.ShellWord(service) + " -m NODE # restarts the service"})
+	}
 	for _, node := range report.FenceUnproven {
 		found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Node: node, Check: "protection",
 			Text: "it is unproven that this node's fence devices switch this node and no other", Command: "fence_check --prove # fences each node; only while no guest runs"})

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/mounts"
@@ -34,7 +37,28 @@ func resources(ctx context.Context, h *host, out *notes) error {
 	if rm, ok := doc.Root().First("rm"); ok {
 		atBoot(h, out, rm, mounts.Fstab(h.Root))
 	}
+	serviceReadiness(ctx, h, out, string(text))
 	return missingSoftware(ctx, h, out, doc)
+}
+
+// serviceReadiness checks that this node has the devices, networks and servers of its <service>s.
+func serviceReadiness(ctx context.Context, h *host, out *notes, config string) {
+	services := slices.DeleteFunc(readiness.ServicesOf(h.Conf, h.Node.ID), func(svc conf.Service) bool { return svc.VM != nil })
+	if len(services) == 0 {
+		return
+	}
+	report := h.Readiness(ctx, readiness.Request{VMs: services, Config: config, Timeout: checkTime / 2})
+	for _, svc := range services {
+		for _, p := range report.Problems[svc.FullName()] {
+			if p.Check != readiness.SoftwareCheck { // missingSoftware has the remedy
+				out.problem(p, []string{svc.FullName()})
+			}
+		}
+		for account := range strings.FieldsSeq(report.Services[svc.FullName()].Accounts) {
+			name, uid, _ := strings.Cut(account, "=")
+			out.fact("account", name, uid)
+		}
+	}
 }
 
 // atBoot reports the resources below parent that are also in fstab or enabled at boot.

@@ -20,11 +20,12 @@ const (
 	retryInterval = time.Minute      // recheck interval for VMs with problems; grows by this much per checkBatch such VMs
 )
 
-// vm is the latest result of the check of one VM.
+// vm is the latest result of the check of one VM or <service>.
 type vm struct {
 	svc         conf.Service
 	problems    readiness.Problems // only the problems whose severity is reported to other nodes
 	uses        []readiness.Target
+	facts       *cluster.ServiceFacts
 	passthrough bool   // the guest sees the host's CPU
 	retry       bool   // check again later: the VM has a problem, or one of its requirements was not checked
 	unfinished  bool   // the check ended early
@@ -129,7 +130,7 @@ func (m *Monitor) configure(ctx context.Context) error {
 	m.update(ctx, func() {
 		before := m.vms
 		m.conf, m.pinned, m.vms = c, readiness.Pinned(c), map[string]*vm{}
-		for _, svc := range readiness.VMsOf(c, m.o.Node) {
+		for _, svc := range readiness.ServicesOf(c, m.o.Node) {
 			v := before[svc.FullName()]
 			if v == nil {
 				v = &vm{}
@@ -160,6 +161,9 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 	if len(req.VMs) == 0 || m.o.Prober == nil {
 		return readiness.Report{}, nil
 	}
+	if m.o.Text != nil && slices.ContainsFunc(req.VMs, func(svc conf.Service) bool { return svc.VM == nil }) {
+		req.Config = m.o.Text(ctx)
+	}
 	m.mu.Lock()
 	m.checks++
 	number := m.checks
@@ -189,6 +193,9 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 				v.check, v.suspected = number, false
 				v.take(found, report.Uses[svc.FullName()])
 				v.passthrough = report.Passthrough[svc.FullName()] || v.passthrough && v.unfinished
+				if facts, checked := report.Services[svc.FullName()]; checked {
+					v.facts, v.retry = &facts, true // no event announces a change of its scripts or accounts
+				}
 			}
 		}
 		if err == nil {

@@ -30,6 +30,12 @@ func (m *Monitor) merge() cluster.NodeHealth {
 		if m.vms[service].passthrough {
 			report.Passthrough = append(report.Passthrough, service)
 		}
+		if facts := m.vms[service].facts; facts != nil {
+			if report.Services == nil {
+				report.Services = map[string]cluster.ServiceFacts{}
+			}
+			report.Services[service] = *facts
+		}
 		for _, p := range m.vms[service].problems {
 			if key := (problemKey{p.Need, p.Severity, p.Text}); !m.probeCovers(p) {
 				affected[key] = append(affected[key], service)
@@ -43,7 +49,7 @@ func (m *Monitor) merge() cluster.NodeHealth {
 	}
 	for key, services := range affected {
 		key.need.Name = m.conf.Secrets.Redact(key.need.Name)
-		report.Problems = append(report.Problems, cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)})
+		report.Problems = append(report.Problems, byKind(cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)})...)
 	}
 	slices.SortFunc(report.Problems, func(a, b cluster.Problem) int {
 		return cmp.Or(cmp.Compare(a.Need.Kind, b.Need.Kind), cmp.Compare(a.Need.Name, b.Need.Name),
@@ -51,6 +57,22 @@ func (m *Monitor) merge() cluster.NodeHealth {
 			cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Text, b.Text), slices.Compare(a.Services, b.Services))
 	})
 	return report
+}
+
+// byKind splits a problem between VMs and <service>s. It only keeps a <service> from starting, because the agents
+// judge one that runs.
+func byKind(p cluster.Problem) (parts []cluster.Problem) {
+	vms, trees := p, p
+	vms.Services = slices.DeleteFunc(slices.Clone(p.Services), cluster.IsTree)
+	trees.Services = slices.DeleteFunc(slices.Clone(p.Services), func(name string) bool { return !cluster.IsTree(name) })
+	trees.Severity, trees.Text = cluster.StartBlocker, strings.Replace(p.Text, ", so VMs on ", ", so addresses on ", 1)
+	if len(vms.Services) > 0 || len(trees.Services) == 0 {
+		parts = append(parts, vms)
+	}
+	if len(trees.Services) > 0 {
+		parts = append(parts, trees)
+	}
+	return parts
 }
 
 // probeCovers reports whether p, a problem found by the check of a VM definition, is redundant because the

@@ -29,9 +29,10 @@ type Cluster interface {
 type Options struct {
 	Node        cluster.NodeID
 	Cluster     Cluster
-	Prober      Prober             // if nil, no VM is checked
-	HostTargets []readiness.Target // needs of the whole node
-	Fencing     Fencing            // if nil, fence devices are not queried
+	Text        func(context.Context) string // returns the active cluster.conf, for the check of <service>s
+	Prober      Prober                       // if nil, no VM is checked
+	HostTargets []readiness.Target           // needs of the whole node
+	Fencing     Fencing                      // if nil, fence devices are not queried
 	Log         *slog.Logger
 }
 

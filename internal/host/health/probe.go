@@ -35,8 +35,9 @@ func (n *need) hangs() bool { return n.problem != nil && n.problem.Severity == c
 
 // assignNeeds starts and stops the probes, so that there is one for each need in use.
 func (m *Monitor) assignNeeds() {
-	wanted := map[cluster.Need]*need{}
+	wanted, anyVM := map[cluster.Need]*need{}, false
 	for _, service := range slices.Sorted(maps.Keys(m.vms)) {
+		anyVM = anyVM || !cluster.IsTree(service)
 		for _, t := range m.vms[service].uses {
 			if wanted[t.Need] == nil {
 				wanted[t.Need] = &need{target: t}
@@ -47,7 +48,7 @@ func (m *Monitor) assignNeeds() {
 		}
 	}
 	for _, t := range m.o.HostTargets {
-		if t.Need.Kind != cluster.NeedLibvirt || len(m.vms) > 0 {
+		if t.Need.Kind != cluster.NeedLibvirt || anyVM {
 			wanted[t.Need] = &need{target: t}
 		}
 	}

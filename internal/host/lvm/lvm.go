@@ -65,13 +65,16 @@ func (v Volume) mapperName() string {
 
 // Active reports whether the volume, or any volume of the group, is active on this node.
 // It does not access the storage. root is empty except in tests.
-func (v Volume) Active(root string) bool {
+func (v Volume) Active(root string) bool { return len(v.Devices(root)) > 0 }
+
+// Devices returns the paths of the devices that make Active true.
+func (v Volume) Devices(root string) []string {
 	pattern := root + "/dev/mapper/" + v.mapperName()
 	if v.Name == "" {
 		pattern += `[^\-]*`
 	}
 	devices, _ := filepath.Glob(pattern)
-	return slices.ContainsFunc(devices, func(d string) bool { return d != root+v.leaseDevice() })
+	return slices.DeleteFunc(devices, func(d string) bool { return d == root+v.leaseDevice() })
 }
 
 // plain matches the lv_attr of a linear or striped volume. Such a volume has no volume type and no target

@@ -34,7 +34,7 @@ func Check(ctx context.Context, n Node, req Request) Report {
 	r := &round{Node: n, req: req, slots: make(chan struct{}, workers),
 		survey: &storage.Survey{Root: n.Root, Hung: req.Hung, Limit: min(accessLimit, req.Timeout/3)},
 		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Hooks: n.hasHooks(),
-			CPU: HostCPU(n.Root), Passthrough: map[string]bool{}}}
+			CPU: HostCPU(n.Root), Passthrough: map[string]bool{}, Services: map[string]cluster.ServiceFacts{}}}
 	if req.Live != "" {
 		r.Definition = func(conf.Service) (string, error) { return req.Live, nil }
 	}
@@ -68,6 +68,7 @@ type result struct {
 	uses        []Target
 	passthrough bool
 	guest       *Guest // set for a running VM that may migrate
+	facts       *cluster.ServiceFacts
 }
 
 // vmCheck is the examination of one VM.
@@ -128,6 +129,9 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 	if c.passthrough {
 		c.report.Passthrough[c.svc.FullName()] = true
 	}
+	if c.facts != nil {
+		c.report.Services[c.svc.FullName()] = *c.facts
+	}
 	if c.guest != nil {
 		c.report.addGuest(*c.guest, c.svc.FullName())
 	}
@@ -145,6 +149,10 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 }
 
 func (c *vmCheck) run(ctx context.Context) {
+	if c.svc.VM == nil {
+		c.service(ctx)
+		return
+	}
 	if !c.connect(ctx) {
 		return
 	}

@@ -25,7 +25,7 @@ func LoginRemedy(node string, err error) string {
 func DirectPaths(vms []conf.Service) map[string]conf.MemoryPath {
 	paths := map[string]conf.MemoryPath{}
 	for _, svc := range vms {
-		if svc.VM.Memory.Direct {
+		if svc.VM != nil && svc.VM.Memory.Direct {
 			paths[svc.FullName()] = svc.VM.Memory
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/netlink"
 )
 
 // networks checks the networks, host interfaces and addresses that the VM's NICs and graphical console
@@ -52,8 +53,8 @@ func (c *vmCheck) interfaceDevice(ctx context.Context, v domxml.Value) {
 // because the device has none until the VM runs.
 func (c *vmCheck) existingTap(_ context.Context, v domxml.Value) {
 	if name := v.Attr(".", "dev"); v.Text == "no" {
-		links, err := cached(c, "interfaces", "", readLinks)
-		if _, ok := links.named(name); !ok {
+		links, err := cached(c, "interfaces", "", netlink.Read)
+		if _, ok := links.Named(name); !ok {
 			c.require(cmp.Or[error](err, Missing), need("tap device", name), "ip tuntap add "+quote(name)+" mode tap")
 		}
 	}
@@ -111,12 +112,12 @@ func (c *vmCheck) network(ctx context.Context, name string) {
 func (c *vmCheck) link(kind, name string) {
 	t := uplinkTarget(kind, name)
 	c.use(t)
-	links, err := cached(c, "interfaces", "", readLinks)
+	links, err := cached(c, "interfaces", "", netlink.Read)
 	if err != nil {
 		c.note(unchecked(t, c.subject, err))
-	} else if p := links.probe(t); p != nil {
+	} else if p := probeLink(links, t); p != nil {
 		c.note(p)
-	} else if l, _ := links.named(name); !l.Up {
+	} else if l, _ := links.Named(name); !l.Up {
 		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/mounts"
+	"fangnetz/internal/sys/netlink"
 )
 
 // Target is an object that is probed continuously, such as a mount, a bridge or libvirtd. Its Need field
@@ -57,11 +58,11 @@ func Probe(ctx context.Context, n Node, t Target) *Problem {
 	case cluster.NeedSystemDisk:
 		return probeSystemDisk(n.Root, t)
 	case cluster.NeedUplink:
-		links, err := readLinks()
+		links, err := netlink.Read()
 		if err != nil {
 			return unchecked(t, "uplinks", err)
 		}
-		return links.probe(t)
+		return probeLink(links, t)
 	}
 	return storageProblem(t, storage.Probe(ctx, n.Root, t))
 }

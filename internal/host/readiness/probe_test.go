@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/netlink"
 )
 
 const mountTable = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 0:5 / /nfs rw - nfs4 nas:/vms %s\n"
@@ -81,41 +81,31 @@ func TestTargetsAndUnsharedDisks(t *testing.T) {
 }
 
 func TestLostUplink(t *testing.T) {
-	bridge := Link{Name: "br0", Kind: "bridge", Up: true, Carrier: true}
-	guest := Link{Name: "vnet0", Kind: "tun", Master: "br0", Up: true, Carrier: true}
-	port := func(name string, up, carrier bool) Link {
-		return Link{Name: name, Master: "br0", Up: up, Carrier: carrier}
+	bridge := netlink.Link{Name: "br0", Kind: "bridge", Up: true, Carrier: true}
+	guest := netlink.Link{Name: "vnet0", Kind: "tun", Master: "br0", Up: true, Carrier: true}
+	port := func(name string, up, carrier bool) netlink.Link {
+		return netlink.Link{Name: name, Master: "br0", Up: up, Carrier: carrier}
 	}
-	down := Link{Name: "eth0"}
+	down := netlink.Link{Name: "eth0"}
 	for name, tc := range map[string]struct {
-		links Links
+		links netlink.Links
 		want  string
 	}{
-		"spare uplink":       {Links{bridge, port("eth0", true, false), port("eth1", true, true)}, ""},
-		"isolated bridge":    {Links{bridge, guest}, ""},
-		"no carrier":         {Links{bridge, guest, port("eth0", true, false)}, "eth0, the uplink"},
-		"bridge port down":   {Links{bridge, guest, port("eth0", false, false)}, "eth0, the uplink"},
-		"bridge down":        {Links{{Name: "br0", Kind: "bridge"}, port("eth0", true, true)}, "bridge br0 is down"},
-		"macvtap no carrier": {Links{{Name: "eth0", Up: true}}, "interface eth0 has no carrier"},
-		"idle and down":      {Links{down, {Kind: "macvtap", Parent: "eth1", Up: true}}, ""},
-		"a guest arrives":    {Links{down, {Kind: "macvtap", Parent: "eth0"}}, ""},
-		"down under a guest": {Links{down, {Kind: "macvtap", Parent: "eth0", Up: true}}, "interface eth0 is down"},
+		"spare uplink":       {netlink.Links{bridge, port("eth0", true, false), port("eth1", true, true)}, ""},
+		"isolated bridge":    {netlink.Links{bridge, guest}, ""},
+		"no carrier":         {netlink.Links{bridge, guest, port("eth0", true, false)}, "eth0, the uplink"},
+		"bridge port down":   {netlink.Links{bridge, guest, port("eth0", false, false)}, "eth0, the uplink"},
+		"in a container":     {netlink.Links{bridge, guest, {Name: "eth0", Kind: "veth", Master: "br0"}}, "eth0, the uplink"},
+		"stopped container":  {netlink.Links{bridge, {Name: "veth0", Kind: "veth", Master: "br0"}}, ""},
+		"VLAN on a bridge":   {netlink.Links{{Kind: "vlan", Parent: "br0", Up: true, Carrier: true}, bridge, guest, port("eth0", true, false)}, "eth0, the uplink of bridge br0"},
+		"bridge down":        {netlink.Links{{Name: "br0", Kind: "bridge"}, port("eth0", true, true)}, "bridge br0 is down"},
+		"macvtap no carrier": {netlink.Links{{Name: "eth0", Up: true}}, "interface eth0 has no carrier"},
+		"idle and down":      {netlink.Links{down, {Kind: "macvtap", Parent: "eth1", Up: true}}, ""},
+		"a guest arrives":    {netlink.Links{down, {Kind: "macvtap", Parent: "eth0"}}, ""},
+		"down under a guest": {netlink.Links{down, {Kind: "macvtap", Parent: "eth0", Up: true}}, "interface eth0 is down"},
 	} {
-		if p := tc.links.LostUplink(tc.links[0]); (p == nil) != (tc.want == "") || p != nil && !strings.HasPrefix(p.Text, tc.want) {
+		if p := LostUplink(tc.links, tc.links[0]); (p == nil) != (tc.want == "") || p != nil && !strings.HasPrefix(p.Text, tc.want) {
 			t.Errorf("%s: %v; want %q", name, p, tc.want)
-		}
-	}
-}
-
-func TestDamagedNetlinkAttributes(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	for range 20000 {
-		b := make([]byte, random.IntN(40))
-		for i := range b {
-			b[i] = byte(random.IntN(12) * ((i + 1) % 2))
-		}
-		if value := netlinkAttribute(b, 3); len(value) > max(0, len(b)-4) {
-			t.Fatalf("%x has the attribute %x", b, value)
 		}
 	}
 }

@@ -46,7 +46,9 @@ func (ps Problems) Summary(of ...cluster.Severity) string {
 
 // Request specifies what to check.
 type Request struct {
-	VMs []conf.Service
+	VMs []conf.Service // may include <service>s
+	// Config is the text of cluster.conf, if there is a <service> to check.
+	Config string `json:",omitempty"`
 	// MigrateTo lists the nodes to which this node might migrate each VM, keyed by service name.
 	MigrateTo map[string][]string
 	// Memory holds the result of DirectPaths. The encoding of a conf.VM is part of the protocol, and lacks that field.
@@ -86,6 +88,8 @@ type Report struct {
 	// Passthrough holds the VMs that see the host's CPU. For a VM that runs on the node, its live XML counts.
 	Passthrough map[string]bool `json:",omitempty"`
 	Guests      []Guest         `json:",omitempty"` // the running VMs among those of Request.MigrateTo
+	// Services has an entry for each <service> whose check has finished.
+	Services map[string]cluster.ServiceFacts `json:",omitempty"`
 }
 
 // Node gives the check access to the local node.
@@ -98,6 +102,8 @@ type Node struct {
 	ImageStorage func(svc conf.Service) vmrecord.StorageMap
 	// Libvirt returns the libvirtd that the VM belongs to.
 	Libvirt func(svc conf.Service) (Libvirt, error)
+	// Requirements examines a <service> in a cluster.conf. If it is nil, no <service> is checked.
+	Requirements func(ctx context.Context, config string, svc conf.Service) (cluster.Requirements, error)
 	// Login connects to libvirtd on another node as a migration of the VM would, and tests its direct path.
 	Login func(ctx context.Context, svc conf.Service, node string) error
 }

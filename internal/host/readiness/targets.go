@@ -22,13 +22,17 @@ func AllowedNodes(c *conf.Config, domain string) []cluster.NodeID {
 	return nodes
 }
 
-// VMsOf returns the VMs that may run on a node.
-func VMsOf(c *conf.Config, node cluster.NodeID) []conf.Service {
-	var vms []conf.Service
+// ServicesOf returns the VMs and <service>s that may run on a node.
+func ServicesOf(c *conf.Config, node cluster.NodeID) (all []conf.Service) {
 	for _, svc := range c.Services {
-		if svc.VM != nil && slices.Contains(AllowedNodes(c, svc.Domain), node) {
-			vms = append(vms, svc)
+		if (svc.VM != nil || svc.Children) && slices.Contains(AllowedNodes(c, svc.Domain), node) {
+			all = append(all, svc)
 		}
 	}
-	return vms
+	return all
+}
+
+// VMsOf returns the VMs that may run on a node.
+func VMsOf(c *conf.Config, node cluster.NodeID) []conf.Service {
+	return slices.DeleteFunc(ServicesOf(c, node), func(svc conf.Service) bool { return svc.VM == nil })
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/netlink"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -162,22 +163,27 @@ func (t *task) watched() bool {
 	return !conf.IsNo(t.attr("monitor_link"))
 }
 
+// linked reports whether an interface reaches the network. A failed query counts as no failure of the link.
 func linked(i *net.Interface) bool {
-	text, err := os.ReadFile("/sys/class/net/" + i.Name + "/carrier")
-	return err == nil && strings.TrimSpace(string(text)) == "1"
+	all, err := netlink.Read()
+	l, _ := all.Named(i.Name)
+	_, cutOff := all.DeadUplink(l)
+	return err != nil || l.Carrier && !cutOff
 }
 
 // add adds the address to an interface and announces it to the neighbors. It fails if another host
 // already uses the address.
 func (t *task) add(ip netip.Addr, bits string, at *net.Interface) error {
+	args := []string{"address", "add", ip.String() + "/" + bits, "dev", at.Name}
 	if ip.Is4() {
 		if _, err := t.run("ping", "-n", "-q", "-c1", "-w2", ip.String()); err == nil {
 			return t.refuse(1, "IPv4 address collision %s", ip)
 		}
 	} else { // with ndisc_notify, the kernel announces an IPv6 address itself
 		_ = os.WriteFile("/proc/sys/net/ipv6/conf/"+at.Name+"/ndisc_notify", []byte("1"), 0o644)
+		args = append(args, "preferred_lft", "0") // so that the host's own connections do not use it
 	}
-	if out, err := t.run("ip", "address", "add", ip.String()+"/"+bits, "dev", at.Name); err != nil {
+	if out, err := t.run("ip", args...); err != nil {
 		return t.fail(1, "cannot add %s/%s to %s: %s", ip, bits, at.Name, out)
 	}
 	has, err := holder(ip)

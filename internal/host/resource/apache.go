@@ -56,7 +56,7 @@ func (t *task) server(name, file, mark string, command func() []string) error {
 			}
 		}
 	case "stop":
-		return t.endServer(file, mark)
+		return t.endServer(file, func() []int { return having(mark) })
 	case "status":
 		if !serverRuns(file, mark) {
 			return t.fail(notRunning, "%s is not running", name)
@@ -85,12 +85,12 @@ func (t *task) apacheCommand(mark string) []string {
 
 // endServer stops a server with SIGTERM, and with SIGKILL after shutdown_wait. It also stops the children
 // of a server that was killed earlier, because they keep its port open.
-func (t *task) endServer(file, mark string) error {
+func (t *task) endServer(file string, running func() []int) error {
 	grace := cmp.Or(conf.Seconds(t.attr("shutdown_wait")), 20)
 	kill := time.Now().Add(time.Duration(grace) * time.Second)
 	asked := false
 	for {
-		pids := having(mark)
+		pids := running()
 		if len(pids) == 0 {
 			return nil
 		}

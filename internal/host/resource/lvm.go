@@ -35,7 +35,7 @@ func (t *task) logicalVolume() error {
 		return t.fail(1, "%v", err)
 	}
 	if !slices.ContainsFunc(all, func(o lvm.Volume) bool { return o.Group == v.Group }) {
-		return t.heartbeat(heartbeats["lvm"])
+		return t.exclusiveVolume(v)
 	}
 	missing := v.Name != "" && !slices.ContainsFunc(all, func(o lvm.Volume) bool { return o.String() == v.String() })
 	switch action := t.call.Action; {
@@ -51,6 +51,22 @@ func (t *task) logicalVolume() error {
 	}
 	if err != nil {
 		return t.fail(1, "%v", err)
+	}
+	return nil
+}
+
+// exclusiveVolume handles a group without a lock manager. LVM cannot deactivate a volume whose disks are lost, so a
+// stop then removes its devices, which the kernel refuses for an open one.
+func (t *task) exclusiveVolume(v lvm.Volume) error {
+	err := t.heartbeat(heartbeats["lvm"])
+	if err == nil || t.call.Action != "stop" || !t.call.Started || !v.Active("") {
+		return err
+	}
+	if _, unreadable := t.run("vgs", "--foreign", "--", v.Group); unreadable != nil {
+		_, _ = t.run("dmsetup", append([]string{"remove", "--retry", "--"}, v.Devices("")...)...)
+	}
+	if v.Active("") {
+		return err
 	}
 	return nil
 }

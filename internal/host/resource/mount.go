@@ -7,10 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
-
-	"fangnetz/internal/sys/wait"
 )
 
 // diskTypes are the file system types that the fs agent accepts. checkedTypes are those on which it runs
@@ -18,11 +14,6 @@ import (
 var (
 	diskTypes    = []string{"", "ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "vxfs"}
 	checkedTypes = []string{"", "ext2", "vfat"}
-)
-
-const (
-	unmounts     = 3               // attempts to unmount a file system
-	unmountPause = 5 * time.Second // delay between two attempts
 )
 
 // volume describes the file system that a resource mounts.
@@ -158,20 +149,26 @@ func (t *task) noteOfMount() string { return t.note("mounted " + t.call.Resource
 // keep records the topmost of the given mounts as the resource's own. An empty list deletes the record.
 // If the record cannot be written, the mount is later identified by its device name.
 func (t *task) keep(mounts []string) {
+	if t.mounted = ""; len(mounts) > 0 {
+		t.mounted = mounts[len(mounts)-1]
+		if t.call.Type == "fs" {
+			t.mounted = words(t.mounted, diskSequence(strings.Fields(t.mounted)[1]))
+		}
+	}
 	switch {
 	case t.StateDir == "":
 	case len(mounts) == 0:
 		_ = os.Remove(t.noteOfMount())
 	default:
 		_ = os.MkdirAll(t.StateDir, 0o700)
-		_ = os.WriteFile(t.noteOfMount(), []byte(mounts[len(mounts)-1]), 0o600)
+		_ = os.WriteFile(t.noteOfMount(), []byte(t.mounted), 0o600)
 	}
 }
 
 // noted returns the recorded identity of the resource's own mount (see task.keep), or "" if there is none.
 func (t *task) noted() string {
-	if t.StateDir == "" {
-		return ""
+	if t.StateDir == "" || t.mounted != "" {
+		return t.mounted
 	}
 	text, _ := os.ReadFile(t.noteOfMount())
 	return string(text)
@@ -190,7 +187,7 @@ func (t *task) inspectMount(v volume) (own, other bool, err error) {
 		return true, i < len(all)-1, nil
 	}
 	own, err = t.owns(v, strings.Fields(all[len(all)-1]), noted != "" || t.call.First || t.call.Action == "start")
-	if own && t.call.Action == "start" {
+	if own && (t.call.Action == "start" || t.call.Action == "stop" && t.call.Type == "fs") {
 		t.keep(all)
 	}
 	// If no mount was recorded, any mount that is hidden under the topmost one may be the volume.
@@ -241,16 +238,21 @@ func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
 	return disk == "" || err != nil, nil
 }
 
-// numberOf returns the MAJOR:MINOR of a block device, as in the mount table, or "" if there is no such
-// device.
-func (t *task) numberOf(device string) (string, error) {
+// devicePath returns the path for a device such as LABEL=data.
+func devicePath(device string) string {
 	for _, by := range []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"} {
 		if name, ok := strings.CutPrefix(device, by+"="); ok {
 			device = "/dev/disk/by-" + strings.ToLower(by) + "/" + strings.Trim(name, `"`)
 		}
 	}
+	return device
+}
+
+// numberOf returns the MAJOR:MINOR of a block device, as in the mount table, or "" if there is no such
+// device.
+func (t *task) numberOf(device string) (string, error) {
 	// stat runs as a program because the device may be an image file on a disk that hangs.
-	text, err := t.run("stat", "--dereference", deviceFormat, "--", device)
+	text, err := t.run("stat", "--dereference", deviceFormat, "--", devicePath(device))
 	if err != nil {
 		// The error is dropped, because the caller does not treat "" as proof that the disk is unmounted.
 		return "", nil
@@ -269,12 +271,15 @@ func (t *task) inUse(v volume) error {
 // attach mounts a volume. It runs fsck first if the file system type or force_fsck requires that.
 func (t *task) attach(v volume) error {
 	if t.call.Type == "fs" {
+		number, _ := t.numberOf(v.device) // mount reports a missing device
 		at, used, err := t.find("TARGET", "--source", v.device)
 		switch {
 		case err != nil:
 			return err
 		case used:
 			return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use! It is mounted on %s", v.device, v.point, at)
+		case t.claimed(number, v.device):
+			return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use! It is used by %s", v.device, v.point, holdersOf(number))
 		case slices.Contains(checkedTypes, v.fstype) || t.on("force_fsck"):
 			if err := t.repair(v); err != nil {
 				return err
@@ -316,83 +321,6 @@ func (t *task) repair(v volume) error {
 	return nil
 }
 
-// detach unmounts a volume. With force_unmount, detach kills the processes that use the volume, and also
-// unmounts the file systems below the mount point. The mount point is examined before each step, because an
-// administrator may mount something there in the meantime.
-func (t *task) detach(v volume) error {
-	last := ""
-	for step := range 2 * unmounts {
-		own, other, err := t.inspectMount(v) // trust the mount table, not the exit status of umount
-		switch {
-		case err != nil:
-			return err
-		case !own:
-			t.keep(nil)
-			return nil
-		case other:
-			return t.fail(1, "%s is still mounted below another mount; unmount the upper one first", v.point)
-		}
-		t.held = true
-		if n := step / 2; step%2 == 0 {
-			last, err = t.run("umount", t.unmountArgs(v, n)...)
-			if err != nil && t.unlock(v) {
-				last, _ = t.run("umount", t.unmountArgs(v, n)...)
-			}
-		} else if n < unmounts-1 {
-			if err := t.free(v, n); err != nil {
-				return t.fail(1, "%s is still mounted: %v: %s", v.point, err, last)
-			}
-		}
-	}
-	if by := t.usedBy(v.point); by != "" {
-		last += " It is used by " + by
-	}
-	return t.fail(1, "%s is still mounted: %s", v.point, last)
-}
-
-// unlock makes the NFS server drop all client locks on a busy volume, and reports whether it succeeded. The
-// locks keep files open after the exports have been removed. The locks are not dropped earlier, because other
-// clients may still need their locks. An initial stop drops no locks, because the cluster did not mount the
-// volume.
-func (t *task) unlock(v volume) bool {
-	if t.call.First {
-		return false
-	}
-	_, err := t.run("sh", "-c", `echo "$1" >/proc/fs/nfsd/unlock_filesystem`, "sh", v.point)
-	return err == nil
-}
-
-// unmountArgs returns the arguments of umount(8) for attempt n, counted from 0.
-func (t *task) unmountArgs(v volume, n int) []string {
-	args := []string{"--", v.point}
-	switch server := t.call.Type == "netfs"; {
-	case !t.on("force_unmount"):
-	case server && n == 0: // the server may be dead, so access as little as possible
-		args = append([]string{"--force"}, args...)
-	case server:
-		args = append([]string{"--force", "--recursive"}, args...)
-	default:
-		args = append([]string{"--recursive"}, args...)
-	}
-	return args
-}
-
-// free waits before the next unmount attempt. With force_unmount, it first signals the processes that use
-// the volume: with SIGTERM after the first attempt, and with SIGKILL after later ones.
-func (t *task) free(v volume, n int) error {
-	if t.on("force_unmount") {
-		signal := syscall.SIGTERM
-		if n > 0 {
-			signal = syscall.SIGKILL
-		}
-		_ = t.end(v.point, signal) // the next attempt shows whether this worked
-		if t.on("nfsrestart") {    // the NFS server keeps files open after their export is removed
-			_, _ = t.run("systemctl", "try-restart", "nfs-server.service")
-		}
-	}
-	return wait.Sleep(t.ctx, unmountPause)
-}
-
 // fence resets this host if the stop of a resource with self_fence has failed for any reason, and the
 // volume is still in use. It does not reset the host in these cases:
 //   - The stop was canceled.
@@ -417,10 +345,10 @@ func (t *task) holdsStorage() bool {
 	}
 	var cancel context.CancelFunc
 	// Use a new context, because the context of the stop may have expired.
-	t.ctx, cancel = context.WithTimeout(context.Background(), unmountPause)
+	t.ctx, cancel = context.WithTimeout(context.Background(), termTime)
 	defer cancel()
 	own, _, err := t.inspectMount(v)
-	return own || err != nil
+	return own || err != nil || t.unreleased(v) != ""
 }
 
 // usable checks that a mounted file system works. At check depth 10 or more it lists the mount point. At

@@ -149,6 +149,11 @@ func exported(t *task) ([]conf.Attr, error) {
 			_, _ = t.run("exportfs", "-u", client+":"+t.attr("path"))
 		}
 	}
+	if t.call.Action == "stop" {
+		if _, err := t.file(t.attr("path")); err != nil { // the agent would leave the export of a lost directory
+			_, _ = t.run("exportfs", "-u", client+":"+t.attr("path"))
+		}
+	}
 	return []conf.Attr{{Key: "clientspec", Value: client}, {Key: "options", Value: options}, {Key: "fsid", Value: id},
 		// unlock_on_stop is off, because all clients of the file system would lose their locks; see
 		// task.unlock.
@@ -180,7 +185,7 @@ func (t *task) heartbeat(h heartbeat) error {
 	case "status":
 		return t.each(agents, "monitor")
 	case "stop":
-		return t.stopOCF(agents)
+		return t.confirmStop(t.stopOCF(agents))
 	case "recover":
 		if allowed := t.attr("allow_recover"); t.call.Type == "nfsclient" && conf.IsNo(allowed) {
 			return t.fail(1, "%s is missing, and allow_recover is %s", t.call.Resource, allowed)

@@ -26,8 +26,8 @@ func preflight(group *TreeNode) string {
 		t := &task{call: p.call(Action{Name: "start"})}
 		switch {
 		case typ.Path != "": // the requirements of an installed agent are unknown
-		case (typ.Name == "samba" || typ.Name == "smb") && missingFile("/usr/sbin/smbd") != "" && missingFile("/usr/local/sbin/smbd") != "":
-			why = "smbd is not installed"
+		case typ.Name == "samba" || typ.Name == "smb":
+			why = missingSamba(typ)
 		case strings.HasPrefix(typ.Name, "tomcat-") && filesKnown:
 			why = missingFile(t.attr("config_file"))
 		case typ.Name == "ip" && networkKnown:
@@ -96,6 +96,14 @@ func (t *task) missingSubnet() string {
 	}
 	if at, _, detail := t.choose(ip.Unmap()); at == nil {
 		return "no usable interface is in its subnet" + detail
+	}
+	return ""
+}
+
+func missingSamba(typ *Type) string {
+	builtIn := typ.Path == "" && (typ.Name == "samba" || typ.Name == "smb")
+	if builtIn && missingFile("/usr/sbin/smbd") != "" && missingFile("/usr/local/sbin/smbd") != "" {
+		return "smbd is not installed"
 	}
 	return ""
 }

@@ -40,6 +40,8 @@ type AgentError struct {
 	Cause  string        // the reason, if the agent did not exit normally or is built in
 	// Refused means that a start failed before it changed anything, so no stop is needed.
 	Refused bool
+	// Active means that a stop has left something behind that a status check does not find.
+	Active bool
 }
 
 func (e *AgentError) Error() string {

@@ -1,12 +1,16 @@
 package resource
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+
+	"fangnetz/internal/model/cluster"
 )
 
 var (
@@ -45,71 +49,111 @@ func unitFor(root, file string) string {
 	return ""
 }
 
-// script runs the file of a script resource, or the unit that replaces it.
-func (t *task) script() error {
-	unit := unitFor("/", t.attr("file"))
-	switch {
-	case unit == "":
-		return t.exec(t.ctx, t.call, append(t.call.Environment(), "PATH="+path), t.attr("file"), t.call.Action)
-	case t.call.Action == "start":
-		return t.startUnit(unit)
-	case t.call.Action == "stop":
-		return t.stopUnit(unit)
+var (
+	// redirects matches the libraries that hand an init script's actions to systemd.
+	redirects = regexp.MustCompile(`(?m)^[^#\n]*(lsb/init-functions|init\.d/functions)|/init-d-script`)
+	// sourced matches a command that reads another shell file.
+	sourced = regexp.MustCompile(`(?m)^(?:[^#\n]*\s)?(?:\.|source)\s+"?(/[\w./+-]+)`)
+	// hasStatus matches a script that implements the action status.
+	hasStatus = regexp.MustCompile(`\bstatus['"]?\s*[)|]|/init-d-script`)
+	// shellLine matches the first line of a shell script.
+	shellLine = regexp.MustCompile(`^#! *(/\S*/(?:env +)?(?:ba|da|k)?sh(?: +-\w+)?) *\n`)
+)
+
+// skipRedirect makes those libraries run the script itself.
+const skipRedirect = "SYSTEMCTL_SKIP_REDIRECT=1"
+
+// scriptUnit returns the unit that answers for a script resource, or "", and the text of the script if it has both.
+func (t *task) scriptUnit() (unit, text string) {
+	file := t.attr("file")
+	if unit := unitFor("/", file); unit != "" || missingFile("/run/systemd/system") != "" {
+		return unit, ""
 	}
-	return t.expectUnit(unit, "active", "reloading", "refreshing")
+	if target, _ := t.run("readlink", "--canonicalize", "--", file); InitName(target) == "" {
+		return "", ""
+	}
+	if text, _ = t.read(file); !t.loadsRedirect(text, 2) {
+		return "", ""
+	}
+	return strings.TrimSuffix(filepath.Base(file), ".sh") + ".service", text
 }
 
-func (t *task) startUnit(unit string) error {
-	// reset-failed clears systemd's start rate limit. The error is ignored, because the command fails if
-	// the unit is not loaded.
-	_, _ = t.run("systemctl", "reset-failed", "--", unit)
-	if _, err := t.run("systemctl", "start", "--", unit); err != nil {
+// loadsRedirect reports whether a script loads such a library, through at most `depth` other files.
+func (t *task) loadsRedirect(text string, depth int) bool {
+	return redirects.MatchString(text) || depth > 0 && slices.ContainsFunc(sourced.FindAllStringSubmatch(text, -1), func(file []string) bool {
+		text, err := t.read(file[1])
+		return err == nil && t.loadsRedirect(text, depth-1)
+	})
+}
+
+// script runs the file of a script resource, or the unit that answers for it. If that unit supervises no process,
+// the state of the daemon comes from its instances, or else from the script itself.
+func (t *task) script() error {
+	unit, text := t.scriptUnit()
+	if unit == "" {
+		return t.plainScript()
+	}
+	u := t.showUnit(unit)
+	if u["LoadState"] == "not-found" && text != "" {
+		_, _ = t.run("systemctl", "daemon-reload") // generates the unit of a new script
+		if u = t.showUnit(unit); u["LoadState"] == "not-found" {
+			return t.runScript(t.call.Action, skipRedirect)
+		}
+	}
+	asksScript := !u.supervises() && len(u.instances("Wants")) == 0 && hasStatus.MatchString(text)
+	runs := func() bool { return t.runScript("status", skipRedirect) == nil }
+	switch t.call.Action {
+	case "start":
+		if asksScript && !runs() {
+			_ = t.stopUnit(unit) // systemd would not start an active unit
+		}
+		return t.startUnit(unit, u)
+	case "stop":
+		err := t.stopUnit(unit)
+		for _, instance := range u.instances("ConsistsOf") {
+			err = cmp.Or(err, t.stopUnit(instance))
+		}
+		if err == nil && asksScript && runs() {
+			return t.runScript("stop", skipRedirect)
+		}
 		return err
 	}
-	return t.expectUnit(unit, "active", "reloading", "refreshing")
+	if asksScript {
+		return t.runScript("status", skipRedirect)
+	}
+	return t.checkUnit(unit, u)
 }
 
-func (t *task) stopUnit(unit string) error {
-	args := []string{"stop"}
-	if t.stopWaitsForCmand(unit) {
-		// Queue an ordinary stop first, so that systemd also stops the units that require this unit.
-		_, _ = t.run("systemctl", "stop", "--no-block", "--", unit)
-		args = append(args, "--job-mode=ignore-dependencies")
-	}
-	_, stopErr := t.run("systemctl", append(args, "--", unit)...)
-	err := t.expectUnit(unit, "inactive", "failed")
-	if err != nil && stopErr != nil {
-		return stopErr
+func (t *task) runScript(action string, env ...string) error {
+	return t.exec(t.ctx, t.call, slices.Concat(t.call.Environment(), env, []string{"PATH=" + path}), t.attr("file"), action)
+}
+
+// plainScript runs a script that systemd does not answer for. It keeps a copy of a started shell script, with which
+// it can stop the application after the loss of the script's disk.
+func (t *task) plainScript() error {
+	file, copied := t.attr("file"), t.note("script "+t.call.Path)
+	err := t.runScript(t.call.Action)
+	switch {
+	case t.StateDir == "":
+	case err == nil && t.call.Action == "start":
+		if text, err := t.read(file); err == nil && shellLine.MatchString(text) {
+			_ = os.WriteFile(copied, []byte(text+"\n"), 0o600)
+		}
+	case t.call.Action == "stop":
+		text, _ := os.ReadFile(copied)
+		if shell := shellLine.FindSubmatch(text); err != nil && shell != nil && t.lost(file) {
+			command := append(strings.Fields(string(shell[1])), "-c", ". "+cluster.ShellWord(copied), file, "stop")
+			err = t.exec(t.ctx, t.call, append(t.call.Environment(), "PATH="+path), command[0], command[1:]...)
+		}
+		if err == nil {
+			_ = os.Remove(copied)
+		}
 	}
 	return err
 }
 
-// stopWaitsForCmand reports whether systemd may delay a unit's stop until cmand has exited, which would be
-// a deadlock. During a system shutdown it assumes such a delay, because the unit may be ordered before
-// cmand.service through other units.
-func (t *task) stopWaitsForCmand(unit string) bool {
-	if state, _ := t.run("systemctl", "is-active", "cmand.service"); state != "deactivating" {
-		return false
-	}
-	system, _ := t.run("systemctl", "is-system-running")
-	later, _ := t.run("systemctl", "show", "--value", "--property=Before", "--", unit)
-	return system == "stopping" || slices.Contains(strings.Fields(later), "cmand.service")
-}
-
-// expectUnit fails unless the unit is in one of the states. A status check fails with
-// notRunning only if systemd confirms that the unit is stopped.
-func (t *task) expectUnit(unit string, states ...string) error {
-	out, err := t.run("systemctl", "is-active", "--", unit)
-	state, code := out[strings.LastIndexByte(out, '\n')+1:], -1
-	switch {
-	case slices.Contains(states, state):
-		return nil
-	case state == "" || strings.Contains(state, " "):
-		return t.fail(code, "cannot determine the state of %s: %v", unit, err)
-	case t.call.Action != "status":
-		code = 1
-	case state == "inactive" || state == "failed":
-		code = notRunning
-	}
-	return t.fail(code, "%s is %s; see journalctl -u %s", unit, state, unit)
+// lost reports whether a file is known to be unreadable.
+func (t *task) lost(file string) bool {
+	_, err := t.read(file)
+	return err != nil && t.ctx.Err() == nil
 }

@@ -93,6 +93,8 @@ func (h *Host) mayBeActive(ctx context.Context, c Call, stopErr error) bool {
 	absent := func(code int) bool { return code == notInstalled || code == commandNotFound }
 	if failed, ok := errors.AsType[*AgentError](stopErr); ok && failed.Refused && c.Type == "ip" {
 		return false // the address is invalid or belongs to the host
+	} else if ok && failed.Active {
+		return true
 	}
 	c.Action = "status"
 	status := exitCode(h.runner.Do(ctx, c))

@@ -69,9 +69,10 @@ func (g Program) substitute(ctx context.Context, c Call) error {
 // task is one action of a built-in agent on one resource. It works by running system programs.
 type task struct {
 	Program
-	ctx  context.Context
-	call Call
-	held bool // the stop has found the volume mounted
+	ctx     context.Context
+	call    Call
+	held    bool   // the stop has found the volume mounted
+	mounted string // see task.keep
 }
 
 func (t *task) attr(name string) string { return t.call.attr(name) }

@@ -52,10 +52,7 @@ func separate(t *testing.T, spaces, setup string) bool {
 // act carries an action of a resource out with our own means.
 func act(t *testing.T, action string, depth int, typ string, attrs ...string) error {
 	t.Helper()
-	c := Call{Resource: typ + ":x", Type: typ, Action: action, Depth: depth, Limit: time.Minute}
-	for i := 0; i < len(attrs); i += 2 {
-		c.Attrs = append(c.Attrs, conf.Attr{Key: attrs[i], Value: attrs[i+1]})
-	}
+	c := Call{Resource: typ + ":x", Type: typ, Action: action, Depth: depth, Limit: time.Minute, Attrs: pairs(attrs...)}
 	return Program{StateDir: os.Getenv("NOTES")}.Run(context.Background(), c)
 }
 
@@ -117,6 +114,7 @@ func TestAddress(t *testing.T) {
 	wants(t, "no subnet", act(t, "start", 0, "ip", "address", "10.8.0.1"), "no usable interface is in the subnet of 10.8.0.1")
 	wants(t, "another interface", act(t, "start", 0, "ip", "address", "10.9.0.8", "prefer_interface", "lo"), "here matches, but prefer_interface is lo")
 	wants(t, "IPv6", act(t, "start", 0, "ip", "address", "fd00::9"), "")
+	shell(t, `ip route get fd00::8 | grep "src fd00::1 "`) // the host's connections must survive a relocation
 	wants(t, "stop IPv6", act(t, "stop", 0, "ip", "address", "fd00::9/64"), "")
 
 	wants(t, "start beside the host's", act(t, "start", 0, "ip", "address", "10.9.0.7/32"), "")

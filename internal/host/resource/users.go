@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -42,18 +41,50 @@ func (t *task) below(point string) ([]mount, error) {
 // executable, or an open or mapped file is on one of the mounts. Mount IDs are compared instead of devices,
 // because a bind mount shares its device with the rest of the file system. A comparison by device, as in
 // fuser -m, would list the users of the whole file system.
-func users(mounts []mount) ([]int, error) {
+func users(mounts []mount) []int {
 	mounts = append(copies(mounts), mounts...) // Appending in this order leaves the caller's slice unchanged.
-	processes, err := filepath.Glob("/proc/[0-9]*")
-	if err != nil {
-		return nil, err
+	return usersOf(func(file unix.Statx_t) bool {
+		return slices.ContainsFunc(mounts, func(m mount) bool { return m.id == file.Mnt_id })
+	})
+}
+
+// processes returns the IDs of all processes, in ascending order.
+func processes() (pids []int) {
+	dirs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	for _, dir := range dirs {
+		if pid, err := strconv.Atoi(filepath.Base(dir)); err == nil {
+			pids = append(pids, pid)
+		}
 	}
-	var found []int
-	for _, dir := range processes {
-		pid, err := strconv.Atoi(filepath.Base(dir))
-		if err != nil || pid == 1 || pid == os.Getpid() {
+	slices.Sort(pids)
+	return pids
+}
+
+// namespaces returns the processes of each mount namespace.
+func namespaces() map[string][]int {
+	all := map[string][]int{}
+	for _, pid := range processes() {
+		if name, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid)); err == nil {
+			all[name] = append(all[name], pid)
+		}
+	}
+	return all
+}
+
+func commandOf(pid int) string {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return strings.TrimSpace(string(name))
+}
+
+func describeProcess(pid int) string { return fmt.Sprintf("%s (process %d)", commandOf(pid), pid) }
+
+// usersOf returns the processes that use one of the selected files, except for cmand and process 1.
+func usersOf(selected func(unix.Statx_t) bool) (found []int) {
+	for _, pid := range processes() {
+		if pid == 1 || pid == os.Getpid() {
 			continue
 		}
+		dir := fmt.Sprint("/proc/", pid)
 		files := []string{dir + "/cwd", dir + "/root", dir + "/exe"}
 		for _, directory := range []string{"/fd/", "/map_files/"} {
 			names, err := os.ReadDir(dir + directory)
@@ -66,12 +97,12 @@ func users(mounts []mount) ([]int, error) {
 		}
 		if slices.ContainsFunc(files, func(f string) bool {
 			at, err := mountOf(f)
-			return err == nil && slices.ContainsFunc(mounts, func(m mount) bool { return m.id == at.Mnt_id })
+			return err == nil && selected(at)
 		}) {
 			found = append(found, pid)
 		}
 	}
-	return found, nil
+	return found
 }
 
 // copies returns the mounts in other namespaces that are unmounted together with the given ones, and can keep
@@ -80,21 +111,15 @@ func users(mounts []mount) ([]int, error) {
 // the file system from which a directory was bind-mounted, so the device, root and mount point must match
 // too.
 func copies(mounts []mount) []mount {
-	ours, seen := map[string]bool{}, map[string]bool{}
+	ours := map[string]bool{}
 	for id, groups := range peers("/proc/self/mountinfo") {
 		for _, g := range groups {
 			ours[g] = ours[g] || strings.HasPrefix(g, "shared:") && slices.ContainsFunc(mounts, func(m mount) bool { return m.id == id })
 		}
 	}
 	var found []mount
-	processes, _ := filepath.Glob("/proc/[0-9]*")
-	for _, dir := range processes {
-		space, err := os.Readlink(dir + "/ns/mnt")
-		if err != nil || seen[space] {
-			continue // the process has exited, or its namespace has been read already
-		}
-		seen[space] = true
-		for id, groups := range peers(dir + "/mountinfo") {
+	for _, pids := range namespaces() {
+		for id, groups := range peers(fmt.Sprintf("/proc/%d/mountinfo", pids[0])) {
 			if slices.ContainsFunc(groups, func(g string) bool { return ours[strings.Replace(g, "master:", "shared:", 1)] }) {
 				found = append(found, mount{id: id})
 			}
@@ -128,10 +153,8 @@ func (t *task) usedBy(point string) string {
 	for _, m := range mounts[1:] {
 		by = append(by, "the file system mounted on "+m.point)
 	}
-	pids, _ := users(mounts[:1])
-	for _, pid := range pids {
-		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		by = append(by, fmt.Sprintf("%s (process %d)", strings.TrimSpace(string(name)), pid))
+	for _, pid := range users(mounts[:1]) {
+		by = append(by, describeProcess(pid))
 	}
 	on := func(file string) bool { return file == point || strings.HasPrefix(file, point+"/") }
 	exports, _ := os.ReadFile("/proc/fs/nfsd/exports")
@@ -161,17 +184,4 @@ func mountOf(file string) (unix.Statx_t, error) {
 		err = fmt.Errorf("the kernel does not report the mount ID of %s", file)
 	}
 	return st, err
-}
-
-// end sends a signal to all processes that use the given mount point or its submounts.
-func (t *task) end(point string, signal syscall.Signal) error {
-	mounts, err := t.below(point)
-	if err != nil {
-		return err
-	}
-	pids, err := users(mounts)
-	for _, pid := range pids {
-		_ = syscall.Kill(pid, signal) // the process may have exited
-	}
-	return err
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "slices"
+import (
+	"maps"
+	"slices"
+	"strings"
+)
 
 // Need is something that a VM requires of a node, such as the mount /srv/images or the bridge br0.
 type Need struct {
@@ -87,6 +91,18 @@ type NodeHealth struct {
 	CPU string `json:",omitempty"`
 	// Passthrough lists the VMs whose guests see the host's CPU, sorted.
 	Passthrough []string `json:",omitempty"`
+	// Services has an entry for each <service> that the node has checked.
+	Services map[string]ServiceFacts `json:",omitempty" since:"14"`
+}
+
+// IsTree reports whether a full name is that of a <service>, and not of a VM.
+func IsTree(service string) bool { return strings.HasPrefix(service, "service:") }
+
+// OfVMs returns the report without what concerns <service>s, for protocol 13.
+func (h NodeHealth) OfVMs() NodeHealth {
+	h.Problems = slices.DeleteFunc(slices.Clone(h.Problems), func(p Problem) bool { return slices.ContainsFunc(p.Services, IsTree) })
+	h.Services = nil
+	return h
 }
 
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
@@ -100,7 +116,7 @@ func CPUWarning(from, to string) string {
 // Equal reports whether two reports are identical.
 func (h NodeHealth) Equal(other NodeHealth) bool {
 	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
-	return sameCPU && h.Hooks == other.Hooks && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
+	return sameCPU && h.Hooks == other.Hooks && maps.Equal(h.Services, other.Services) && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
 		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
 	})
 }

@@ -13,6 +13,8 @@ type Protection struct {
 	Risks    []Risk `json:"risks"`
 	// Pinned are the services that cluster.conf allows on one node only. They are not examined.
 	Pinned []string `json:"pinned,omitempty"`
+	// Unproven are the <service>s with a standby node on which neither a check nor a start has shown that they run.
+	Unproven []string `json:"unproven,omitempty"`
 	// FenceUnchecked are the nodes whose fence devices have not been queried yet.
 	FenceUnchecked []string `json:"fence_unchecked,omitempty"`
 	// FenceUnproven are the nodes with a power method that is not proven to switch that very node.
@@ -86,6 +88,8 @@ func (p Protection) Summary() string {
 		return "Fencing or migration has " + Plural(len(p.Defects), "known defect") + "."
 	case len(p.Pinned) > 0:
 		return "No started service is at risk except " + Abbreviate(p.Pinned) + ", which can run on one node only."
+	case len(p.Unproven) > 0:
+		return "No started service is known to be at risk. The failover of " + Abbreviate(p.Unproven) + " is unproven."
 	case p.Services == 0:
 		return "No services are started."
 	}

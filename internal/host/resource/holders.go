@@ -1,0 +1,145 @@
+package resource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/mounts"
+	"fangnetz/internal/sys/wait"
+)
+
+// The kernel keeps a file system, with its cache and its journal, while any mount or open file refers to it. That can
+// be a bind mount, a copy in another mount namespace, or a file that was open during a lazy unmount. No other node may
+// mount the device until then.
+
+// unreleased returns the device number of an unmounted <fs> that the kernel still has, or "". It judges only a file
+// system that was on the resource's mount point, because the device's name can mean another disk on this node.
+func (t *task) unreleased(v volume) string {
+	noted := append(strings.Fields(t.noted()), "")
+	if t.call.Type != "fs" || t.call.Others > 0 || len(noted) < 3 {
+		return ""
+	}
+	number, sequence := noted[1], noted[2]
+	device := number
+	if strings.HasPrefix(number, "0:") { // btrfs
+		device, _ = t.numberOf(v.device)
+	}
+	if reused := sequence != "" && sequence != diskSequence(number); reused || !t.claimed(device, v.device) {
+		return ""
+	}
+	return number
+}
+
+// diskSequence returns what tells a disk from a later one with its device number, or "".
+func diskSequence(number string) string {
+	whole, _ := os.ReadFile("/sys/dev/block/" + number + "/diskseq")
+	ofPartition, _ := os.ReadFile("/sys/dev/block/" + number + "/../diskseq")
+	return strings.TrimSpace(string(whole) + string(ofPartition))
+}
+
+// claimed reports whether the kernel uses a block device exclusively, or does not answer in time. `path` may name it.
+func (t *task) claimed(number, path string) bool {
+	dir, err := os.Readlink("/sys/dev/block/" + number)
+	if err != nil {
+		return false // the disk is gone, so nothing can write to it
+	}
+	name := filepath.Base(dir)
+	busy, err := wait.Call(t.ctx, func(context.Context) (bool, error) {
+		for _, node := range []string{"/dev/" + name, path} {
+			var st unix.Stat_t
+			if unix.Stat(node, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK || fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)) != number {
+				continue
+			}
+			if err := openExclusively(node); err == nil || errors.Is(err, unix.EBUSY) {
+				return err != nil, nil
+			}
+		}
+		drivers, _ := filepath.Glob("/sys/fs/*/" + name) // ext4 and XFS list their devices
+		return len(drivers) > 0, nil
+	})
+	return busy || err != nil
+}
+
+func openExclusively(device string) error {
+	fd, err := unix.Open(device, unix.O_RDONLY|unix.O_EXCL|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return unix.Close(fd)
+}
+
+// strayMount is a mount of a device, with the processes of its mount namespace.
+type strayMount struct {
+	mounts.Mount
+	pids []int
+}
+
+// onHost reports whether the mount is in the namespace of cmand or of process 1.
+func (s strayMount) onHost() bool {
+	return slices.Contains(s.pids, os.Getpid()) || slices.Contains(s.pids, 1)
+}
+
+func strayMounts(number string) (found []strayMount) {
+	for _, pids := range namespaces() {
+		table, _ := mounts.Read(fmt.Sprintf("/proc/%d/mountinfo", pids[0])) // the process may have exited
+		for _, m := range slices.Backward(table) {
+			if m.Number == number {
+				found = append(found, strayMount{m, pids})
+			}
+		}
+	}
+	return found
+}
+
+func usersOfDevice(number string) []int {
+	return usersOf(func(file unix.Statx_t) bool { return fmt.Sprintf("%d:%d", file.Dev_major, file.Dev_minor) == number })
+}
+
+// holdersOf describes what keeps the file system on a device.
+func holdersOf(number string) string {
+	var by []string
+	for _, s := range strayMounts(number) {
+		if s.onHost() {
+			by = append(by, "the mount on "+s.Point)
+		} else {
+			by = append(by, "the mount on "+s.Point+" in the mount namespace of "+describeProcess(s.pids[0]))
+		}
+	}
+	for _, pid := range usersOfDevice(number) {
+		by = append(by, describeProcess(pid))
+	}
+	return cmp.Or(cluster.Abbreviate(by), "the kernel, as for a loop device, the NFS server or a mount namespace without processes; see losetup and lsns")
+}
+
+// dislodge removes the stray mounts of a device, and returns the processes that must end. A namespace that has
+// only inherited the mount keeps its processes, unless `last` says that the unmounts have not helped.
+func (u *unmounting) dislodge(number string, last bool) []int {
+	pids := usersOfDevice(number)
+	for _, s := range strayMounts(number) {
+		if s.Point == "/" && s.onHost() {
+			return nil // the resource has mounted the system disk
+		}
+		root := fmt.Sprintf("/proc/%d/root", s.pids[0])
+		top, err := mountOf(root + s.Point)
+		chroot, _ := os.Readlink(root)
+		reachable := err == nil && top.Mnt_id == uint64(s.ID) && chroot == "/"
+		if reachable && (s.onHost() || s.Point == u.point) {
+			if _, err := u.run("umount", "--namespace", fmt.Sprint(s.pids[0]), "--lazy", "--no-canonicalize", "--", s.Point); err == nil || !last {
+				continue
+			}
+		}
+		if !s.onHost() {
+			pids = append(pids, s.pids...)
+		}
+	}
+	return pids
+}

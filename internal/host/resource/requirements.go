@@ -1,0 +1,145 @@
+package resource
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/host/lvm"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Requirements examines what a service needs of this node, without starting anything. It can hang on a disk.
+func (h *Host) Requirements(ctx context.Context, text string, svc conf.Service) (r cluster.Requirements, err error) {
+	read, err := h.readFor(ctx, text, svc.FullName(), missingAtStart)
+	if err != nil {
+		return r, err
+	}
+	group := read.tree.group(svc.FullName())
+	if group == nil {
+		return r, nil
+	}
+	r.Obstacles = slices.Clone(group.lacks)
+	for _, m := range read.tree.Missing("/", svc.FullName()) {
+		r.Missing = append(r.Missing, m.Problem)
+	}
+	w := &requirementWalk{Requirements: &r, tree: read.tree, devices: svc.Depend == "", network: svc.Depend == ""}
+	r.Complete = true
+	for _, p := range inStartOrder(group.Ordered(Up)) {
+		w.add(&task{ctx: ctx, call: p.call(Action{Name: "start"})}, p)
+	}
+	return r, nil
+}
+
+// requirementWalk follows a start. A resource can provide what a later one needs, so that its absence proves nothing.
+type requirementWalk struct {
+	*cluster.Requirements
+	tree             *Tree
+	devices, network bool // no resource so far can have provided these
+	mounted          bool
+}
+
+func (w *requirementWalk) add(t *task, p *TreeNode) {
+	typ, why := p.Resource.Type, ""
+	switch disk := typ.Name == "fs" || typ.Name == "clusterfs"; {
+	case typ.Name == "ip" && w.network:
+		why = w.address(t)
+	case disk && w.devices && strings.HasPrefix(t.device(), "/dev/"):
+		w.Devices = append(w.Devices, t.device())
+	case disk && w.devices && devicePath(t.device()) != t.device() && missingFile("/run/udev/control") == "" && !lvm.Enabled(""):
+		w.Devices = append(w.Devices, devicePath(t.device()))
+	default:
+		w.Complete = false
+		why = w.program(t, typ)
+	}
+	if why != "" {
+		w.Obstacles = append(w.Obstacles, p.Resource.FullName()+": "+why)
+	}
+	if typ.Name != "ip" && !typ.mounts() && !strings.HasPrefix(typ.Name, "nfs") {
+		w.devices, w.network = false, w.network && (typ.Name == "lvm" || typ.Name == "drbd")
+	}
+	w.mounted = w.mounted || typ.mounts()
+}
+
+// address leaves the state of the link to the probe of the uplink, which notices a repair sooner.
+func (w *requirementWalk) address(t *task) string {
+	watched := t.watched()
+	t.call.Attrs = slices.Insert(t.call.Attrs, 0, conf.Attr{Key: "monitor_link", Value: "0"})
+	ip, _, _ := conf.Address(t.attr("address"))
+	if at, _, _ := t.choose(ip.Unmap()); at != nil && watched {
+		w.Links = append(w.Links, at.Name)
+	}
+	return t.missingSubnet()
+}
+
+// program examines the server that a resource runs.
+func (w *requirementWalk) program(t *task, typ *Type) string {
+	if owner, err := user.Lookup(t.dataOwner()); err == nil && w.mounted {
+		w.Accounts = words(w.Accounts, owner.Username+"="+owner.Uid)
+	}
+	switch config := t.attr("config_file"); {
+	case typ.Path != "": // the requirements of an installed agent are unknown
+	case typ.Name == "script" && InitName(t.attr("file")) != "":
+		return w.unit(t)
+	case typ.Name == "postgres-8" && len(postgresDirs()) == 0:
+		return "PostgreSQL is not installed"
+	case typ.Name == "nfsexport" && w.network && t.nfs() != nil:
+		return "the NFS server is not running"
+	case w.network && !w.tree.mountsPath("/", config):
+		return cmp.Or(missingSamba(typ), missingConfig(config))
+	}
+	return missingSamba(typ)
+}
+
+// missingConfig accepts a path through a dangling link, which may lead to shared storage.
+func missingConfig(file string) string {
+	for dir := file; filepath.IsAbs(dir) && dir != "/"; dir = filepath.Dir(dir) {
+		if _, err := os.Readlink(dir); err == nil {
+			return ""
+		}
+	}
+	return missingFile(file)
+}
+
+func (w *requirementWalk) unit(t *task) string {
+	unit, text := t.scriptUnit()
+	if unit == "" {
+		return ""
+	}
+	switch u := t.showUnit(unit); {
+	case u["LoadState"] == "masked":
+		return unit + " is masked"
+	case u.supervises():
+	case len(u.instances("Wants")) > 0:
+		instance := strings.TrimSuffix(slices.Min(u.instances("Wants")), ".service")
+		w.Advice = append(w.Advice, fmt.Sprintf(`%s supervises no process, and stands for all its instances; use file="/etc/init.d/%s"`, unit, instance))
+	case !hasStatus.MatchString(text):
+		w.Advice = append(w.Advice, unit+" supervises no process, so the cluster cannot notice a dead daemon; use a unit without RemainAfterExit, or a script with the action status")
+	}
+	return ""
+}
+
+// dataOwner returns the account that must own the files of a database, or "".
+func (t *task) dataOwner() string {
+	server := t.call.Type
+	if server == "script" {
+		server, _, _ = strings.Cut(strings.ReplaceAll(InitName(t.attr("file")), "-", "@"), "@")
+	}
+	switch server {
+	case "postgres-8", "postgresql", "pgsql":
+		return cmp.Or(t.attr("postmaster_user"), t.attr("pgdba"), "postgres")
+	case "mysql", "mysqld", "mariadb":
+		return "mysql"
+	case "openldap", "slapd":
+		return account("ldap", "openldap")
+	case "oracledb", "orainstance":
+		return t.attr("user")
+	}
+	return ""
+}
