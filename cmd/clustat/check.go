@@ -156,6 +156,7 @@ func checkCounts(st cluster.Status, report cluster.Protection, reported bool) (s
 		}
 	}
 	note("allowed on one node only", report.Pinned)
+	note("failover unproven", report.Unproven)
 	note("fence devices not queried yet", report.FenceUnchecked)
 	note("unproven that fencing hits the right machine", report.FenceUnproven)
 	note("fencing needs a BMC with power", report.FencedOnlyByBMC)

@@ -29,18 +29,28 @@ func (a Agents) Running() []string {
 	return names
 }
 
-// Whole reports whether a service counts as completely started. In the simulation, that means that no failure
-// is injected for its start or its stop.
+// Whole reports whether a service counts as completely started. It does not while the injected failure
+// lasts that has interrupted its start or stop.
 func (a Agents) Whole(name string) bool {
 	a.w.Lock()
 	defer a.w.Unlock()
-	return a.How("start", name) == Works && a.How("stop", name) == Works
+	r := a.Runs[name]
+	return r != nil && !r.interrupted || a.How("start", name) == Works && a.How("stop", name) == Works
+}
+
+func (a Agents) ended(name string, err error) error {
+	a.w.Lock()
+	defer a.w.Unlock()
+	if r := a.Runs[name]; r != nil {
+		r.interrupted = err != nil
+	}
+	return err
 }
 
 // Start starts a service after the simulated delay. It needs no definition.
 func (a Agents) Start(_ context.Context, _, name string) error {
 	a.w.pass()
-	return a.Host.Start(name, definition(name))
+	return a.ended(name, a.Host.Start(name, definition(name)))
 }
 
 // Stop stops a service. It skips the simulated delay if hard is set.
@@ -48,7 +58,7 @@ func (a Agents) Stop(_ context.Context, name string, hard bool) error {
 	if !hard {
 		a.w.pass()
 	}
-	return a.Host.Stop(name)
+	return a.ended(name, a.Host.Stop(name))
 }
 
 // Check runs the status check of a service.

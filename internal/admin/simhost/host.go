@@ -69,6 +69,7 @@ type Host struct {
 type Run struct {
 	Since       int64 // time at which it began to run on this host
 	Manual      bool  // started manually, without the cluster's knowledge
+	interrupted bool  // see Agents.Whole
 	Health      cluster.Health
 	Job         string // describes its libvirt job, such as a backup
 	Inside      Inside

@@ -69,12 +69,12 @@ func (q inquirer) askHost(ctx context.Context, host, clusterName string, id clus
 
 // stateScript returns the command that tells the state of a node whose cmand does not answer. The watchdog
 // process runs from the start of cmand until cmand has left the cluster. A node without claim.json has never
-// joined, so its guests do not count.
+// joined, so its guests do not count. A <service> counts as a guest.
 func stateScript(p paths) string {
 	return fmt.Sprintf(`if test -e %s; then echo %s; elif test -e %s; then :; `+
-		`elif test -e %s && %s; then echo %s; else echo %s; fi`,
+		`elif test -e %s && { %s || ls %s/*.json >/dev/null 2>&1; }; then echo %s; else echo %s; fi`,
 		ssh.Quote(standInFile(p)), rgmanager.FindingRunning, ssh.Quote(watchdogSocket(p)),
-		ssh.Quote(filepath.Join(p.stateDir, "claim.json")), qemuproc.ShellTest("/"), rgmanager.FindingGuests, rgmanager.FindingStopped)
+		ssh.Quote(filepath.Join(p.stateDir, "claim.json")), qemuproc.ShellTest("/"), ssh.Quote(servicesDir(p)), rgmanager.FindingGuests, rgmanager.FindingStopped)
 }
 
 // findingOfScript reads the last line of the output, because a login shell can print other lines first.

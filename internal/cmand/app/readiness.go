@@ -7,10 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/resource"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
@@ -35,12 +37,23 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 			stored, _ := storedRecord(p, svc) // Definition reports the error
 			return stored.Storage
 		},
-		Libvirt: h.Inventory,
+		Requirements: serviceReader().Requirements,
+		Libvirt:      h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {
 			return hypervisor.CheckMigrationPath(ctx, &ssh.Dialer{}, svc.VM, node)
 		},
 	}
 }
+
+// serviceReader returns a Host that runs no service. It caches the agents' metadata between the checks.
+var serviceReader = sync.OnceValue(func() *resource.Host {
+	h := resource.NewHost(nil, nil)
+	h.Agents = func(ctx context.Context) (resource.Agents, error) {
+		known, _, err := resource.Known(ctx, resource.AgentDir)
+		return known, err
+	}
+	return h
+})
 
 // checkReadiness checks whether this node could start the requested VMs. It runs in the calling process.
 func checkReadiness(ctx context.Context, p paths, req readiness.Request) readiness.Report {

@@ -27,10 +27,7 @@ func openServices(p paths, vmHost *hypervisor.Host, log *slog.Logger) (*resource
 	if err != nil {
 		return nil, fmt.Errorf("cannot determine which services run on this node: %w", err)
 	}
-	agents := resource.Program{StateDir: filepath.Join(servicesDir(p), "agents"), Reset: func(why string) {
-		log.Error("rebooting this node", "because", why)
-		log.Error("cannot reboot this node", "err", watchdog.Reboot())
-	}}
+	agents := resource.Program{StateDir: filepath.Join(servicesDir(p), "agents"), Reset: resetHost(log)}
 	h := resource.NewHost(func(ctx context.Context, c resource.Call) error {
 		if c.Type == "vm" {
 			return runVM(ctx, vmHost, c)
@@ -48,6 +45,13 @@ func openServices(p paths, vmHost *hypervisor.Host, log *slog.Logger) (*resource
 	}
 	h.Note = func(group, text string) { log.Warn(text, "service", group) }
 	return h, nil
+}
+
+func resetHost(log *slog.Logger) func(why string) {
+	return func(why string) {
+		log.Error("rebooting this node", "because", why)
+		log.Error("cannot reboot this node", "err", watchdog.Reboot())
+	}
 }
 
 // runVM uses the hypervisor to perform the action of the RHCS vm agent, for a VM inside a service

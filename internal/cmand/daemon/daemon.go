@@ -136,8 +136,9 @@ type Options struct {
 	Channel    Channel
 	Fencer     Fencer
 	Hypervisor Hypervisor
-	Services   Services // if nil, <service>s are listed but cannot start
-	Watchdog   Watchdog // may be nil
+	Services   Services         // if nil, <service>s are listed but cannot start
+	Reset      func(why string) // see Executor.Reset
+	Watchdog   Watchdog         // may be nil
 	// Storage supervises DLM, shared volume groups and GFS2. If it is nil, they are not used.
 	Storage *storage.Supervisor
 	// SetDisarmed disarms the watchdog for maintenance mode, or arms it again. It records the setting in a
@@ -312,8 +313,8 @@ func New(o Options, config string) *Daemon {
 	d.releaser = releaser{link: l, persister: o.Persister, daemon: d, turn: make(chan struct{}, 1)}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
-		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
-	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
+	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	use := newDiskTracker(o, self, d.executor.Records)

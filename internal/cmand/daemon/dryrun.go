@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
@@ -98,7 +97,7 @@ func addQuestions(questions map[cluster.NodeID]health.Question, m *rgmanager.Man
 	}
 }
 
-// movedBy returns the VMs that an action may start or migrate.
+// movedBy returns the services that an action may start or migrate.
 func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
 	concerned := func(service string) bool {
 		switch a.Verb {
@@ -118,7 +117,7 @@ func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
 		for n := len(c.Services); n > 0 && s != nil && s.Depend != "" && !concerned(s.FullName()); n-- {
 			s = c.Service(s.Depend)
 		}
-		if svc.VM != nil && s != nil && concerned(s.FullName()) {
+		if (svc.VM != nil || svc.Children) && s != nil && concerned(s.FullName()) {
 			vms = append(vms, svc.FullName())
 		}
 	}
@@ -165,7 +164,7 @@ func (p *preview) refuse(a rgmanager.Action) string {
 // keeps only the one to peer, the migration target.
 func (p *preview) report(service string, node cluster.NodeID, peer string) (r readiness.Report) {
 	a, asked := p.answers[node]
-	if !asked || !strings.HasPrefix(service, "vm:") {
+	if !asked {
 		return r
 	}
 	text := "readiness was not checked: " + a.Problem

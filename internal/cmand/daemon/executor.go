@@ -27,7 +27,8 @@ type Executor struct {
 	EpochStore   EpochStore
 	Witness      Witness // if nil, fence_watchdog always needs its full time
 	Hypervisor   Hypervisor
-	Services     Services // if nil, <service>s cannot start
+	Services     Services         // if nil, <service>s cannot start
+	Reset        func(why string) // resets this host, and returns only if that fails; may be nil
 	Records      *vmrecord.Store
 	Cipher       vmrecord.Cipher
 	RecordStored func(service string)                    // called after a VM's record has been written to disk
@@ -116,6 +117,9 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	case local.Compute:
 		return a.Do()
 	case rgmanager.Evict:
+		if a.Reset && x.Reset != nil {
+			x.Reset("fault_fencing: this node cannot stop a service")
+		}
 		if err := x.Fencer.Evict(ctx, a.Victim); err != nil {
 			x.Warn("cannot evict a node from the cluster", "node", a.Victim, "err", err)
 		}

@@ -41,6 +41,11 @@ type checkQuestion struct {
 	health.Question
 }
 
+func (h *healthChecks) activeText(ctx context.Context) (text string) {
+	h.query(ctx, func() { text = h.core.Text() })
+	return text
+}
+
 // SubmitHealth implements [health.Cluster].
 func (h *healthChecks) SubmitHealth(ctx context.Context, report cluster.NodeHealth) {
 	h.runOnLoop(context.WithoutCancel(ctx), func() []local.Effect { return h.core.SetHealth(time.Now(), report) })

@@ -85,11 +85,11 @@ func (h *healthChecks) CheckNow(ctx context.Context, service string, nodes clust
 	return reports
 }
 
-// checkBeforeRelocation has the nodes that a requested relocation concerns check the VM, so that the manager
+// checkBeforeRelocation has the nodes that a requested relocation concerns check the service, so that the manager
 // decides on fresh reports. It returns a reason if the VM is busy, or if the owner would keep the locks on the VM's storage, because
 // the relocation would then only restart the VM on the same node.
 func (h *healthChecks) checkBeforeRelocation(ctx context.Context, a wire.Action) string {
-	if a.Verb != cluster.Relocate || !strings.HasPrefix(a.Service, "vm:") {
+	if a.Verb != cluster.Relocate {
 		return ""
 	}
 	var owner cluster.NodeID

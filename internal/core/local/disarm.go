@@ -44,6 +44,10 @@ func (c *Core) swept(seen Polled) {
 		c.disarming.swept = false // a quorum has formed, and empties this node
 		return
 	}
+	if c.MayDisarm() { // since the search began
+		c.depart()
+		return
+	}
 	c.holdStill() // a deferred order would block the stop
 	for _, svc := range c.Conf().Services {
 		name := svc.FullName()

@@ -126,6 +126,8 @@ type (
 	Evict struct {
 		On     cluster.NodeID
 		Victim cluster.NodeID
+		// Reset tells the victim to reset its own host instead, so that its cmand cannot rejoin before the fencing.
+		Reset bool `json:",omitempty" since:"14"`
 	}
 
 	// StopFencing cancels a Fence or PowerOn whose result is not needed.

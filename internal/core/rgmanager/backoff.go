@@ -51,7 +51,11 @@ func (b backoff) delay() time.Duration {
 // reset clears the failure counters. It keeps the timer, which Manager.supervise maintains.
 func (b *backoff) reset() { *b = backoff{Timer: b.Timer} }
 
-// markRetried marks the services whose failed starts are retried: those that run a VM, and their
+// retries reports whether the failed starts of a service are repeated. A file from RHCS has no fault_timeout, and so
+// keeps the rule that a stopped <service> stays stopped.
+func (m *Manager) retries(s *service) bool { return s.retried || m.faultTimeout(s) > 0 }
+
+// markRetried marks the services whose failed starts are always retried: those that run a VM, and their
 // dependencies.
 func (m *Manager) markRetried() {
 	for _, s := range m.order {
@@ -77,7 +81,7 @@ func (m *Manager) unattended(s *service) bool {
 }
 
 func (m *Manager) awaitsRetry(s *service) bool {
-	down := s.State == cluster.Stopped && s.retried && m.unattended(s)
+	down := s.State == cluster.Stopped && m.retries(s) && m.unattended(s)
 	return down && !m.Locked && m.shouldRun(s) && m.startable(s)
 }
 
@@ -192,7 +196,7 @@ func (m *Manager) countResult(s *service, j *job) {
 		b.Attempts, b.Reported = 0, false
 	case s.State != cluster.Stopped:
 		b.reset()
-	case s.retried && !j.Fault.IsZero():
+	case m.retries(s) && !j.Fault.IsZero():
 		b.Reported = true
 	}
 }

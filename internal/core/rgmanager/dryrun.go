@@ -76,6 +76,8 @@ func (t *dryRun) warnOfDefect(a Start) {
 	}
 	if _, text := t.m.defect(s, s.LastOwner, a.On); text != "" {
 		t.Warnings = append(t.Warnings, s.name+": "+text)
+	} else if _, checked := t.m.node(a.On).Health.Services[s.name]; checked && t.m.unproven(s, a.On) {
+		t.Warnings = append(t.Warnings, s.name+": the start on "+t.m.nodeName(a.On)+" is unproven, because the service has not run there")
 	}
 }
 

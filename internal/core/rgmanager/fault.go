@@ -141,17 +141,28 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 		r = moveAway
 	}
 	losesData := m.hasProblem(s, on, isUnshared)
-	forbidden := r == fenceOwner && !m.fencesFor(s) || s.endsGuest(r) && !m.dependencyMet(s)
+	forbidden := r == fenceOwner && (!m.fencesFor(s) || s.Trials.StopUnreliable) || s.endsGuest(r) && !m.dependencyMet(s)
 	if r == noRemedy || losesData || forbidden || !m.ready().Has(on) {
 		return noRemedy, 0
 	}
-	if target, ok := m.alternative(s, on, placement.Healthy); ok {
+	if target, ok := m.alternative(s, on, placement.Healthy); ok && m.otherAccounts(s, target) == "" {
 		return r, target
 	}
 	if target, ok := m.doubtfulTarget(s); ok && r == moveAway {
 		return r, target
 	}
 	return noRemedy, 0
+}
+
+// faultTimeout returns the fault_timeout of a service, or 0.
+func (m *Manager) faultTimeout(s *service) time.Duration {
+	switch {
+	case s.conf.VM != nil:
+		return s.conf.VM.FaultTimeout
+	case m.ChecksServices():
+		return m.conf.FaultTimeout
+	}
+	return 0
 }
 
 // faultPurpose returns the kind and duration of the timer after which a VM's fault is remedied. The kind is
@@ -161,7 +172,8 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 		s.Impairment.ProgramFails = false
 	}
 	dead := s.Impairment.Fault == cluster.FaultDead
-	if s.conf.VM == nil || s.conf.VM.FaultTimeout == 0 && !s.Impairment.ProgramFails && !dead {
+	leftToAgents := s.conf.VM == nil && s.State != cluster.Failed
+	if leftToAgents || m.faultTimeout(s) == 0 && !s.Impairment.ProgramFails && !dead {
 		return "", 0
 	}
 	r, _ := m.remedy(s)
@@ -174,7 +186,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 		return overdueTimer, overdueTime
 	case dead && r == restartGuest: // the guest is already dead, so a restart loses nothing
 		return deadTimer, retryDelays[0]
-	case dead && s.conf.VM.FaultTimeout == 0:
+	case dead && m.faultTimeout(s) == 0:
 		return "", 0
 	}
 	// A storage fault has harsher remedies, so the time that another fault has lasted does not count for it.
@@ -182,7 +194,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	if m.hasProblem(s, s.MayRun[0], isStorageFault) {
 		p = storageTimer
 	}
-	return p, max(s.conf.VM.FaultTimeout, minFaultTimeout) + m.reconnectTime()
+	return p, max(m.faultTimeout(s), minFaultTimeout) + m.reconnectTime()
 }
 
 // faultTimedOut applies the remedy when the fault timer expires. If the remedy fails, the timer starts

@@ -32,7 +32,7 @@ func (n *node) evicted() bool { return n.PendingEviction != nil && n.PendingEvic
 
 // fencesFor reports whether cluster.conf allows fault_fencing to fence a node because of this service.
 func (m *Manager) fencesFor(s *service) bool {
-	return m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
+	return m.conf.FaultFencing && !s.removed && m.faultTimeout(s) > 0
 }
 
 // worthStoppingAgain reports whether a node would be fenced for a failed stop whose cause may have ended.
@@ -97,7 +97,11 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 	if len(busy) > 0 {
 		return m.names(busy) + " is joining, leaving or being fenced"
 	}
-	if why := cmp.Or(m.quorumRisk(id, "fault_fencing does not rely on it"), m.fencingRisk(id)); why != "" {
+	deviceProblem := "fault_fencing does not rely on it" // it may be on the storage that has stalled a VM
+	if m.cannotStopTree(id) && m.conf.HasWitness() && m.quorateAlone(m.ready().Without(id)) {
+		deviceProblem = ""
+	}
+	if why := cmp.Or(m.quorumRisk(id, deviceProblem), m.fencingRisk(id)); why != "" {
 		return why
 	}
 	if i := slices.IndexFunc(m.node(id).Size.Unmanaged, func(g cluster.Guest) bool { return g.Running }); i >= 0 {
@@ -123,7 +127,7 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 		return ""
 	case s.Frozen || s.State == cluster.Disabled:
 		return "runs there outside cluster control"
-	case !s.hasGuest() || s.State == cluster.Failed:
+	case !m.savedFromEviction(s, id) || s.State == cluster.Failed:
 		return ""
 	case m.hasProblem(s, id, isUnshared) && limit == placement.Healthy:
 		return "has a disk that is not shared"
@@ -179,9 +183,20 @@ func (m *Manager) advanceEvictions() {
 	}
 }
 
-// worksOn reports whether a service has a working guest on a node, which fencing the node would kill.
+// savedFromEviction reports whether fault_fencing moves a service away first. It moves a <service> only if it fences
+// for another <service>, because the stop could block on the storage that has stalled a VM.
+func (m *Manager) savedFromEviction(s *service, id cluster.NodeID) bool {
+	return s.hasGuest() || m.cannotStopTree(id) && len(m.allowedNodes(s)) > 1
+}
+
+// cannotStopTree reports whether the stop of a <service> has failed on a node.
+func (m *Manager) cannotStopTree(id cluster.NodeID) bool {
+	return slices.ContainsFunc(m.order, func(s *service) bool { return m.keepsTrials(s) && s.State == cluster.Failed && s.MayRun.Has(id) })
+}
+
+// worksOn reports whether a service works on a node, and must leave before that node is fenced.
 func (m *Manager) worksOn(s *service, id cluster.NodeID) bool {
-	return s.Owner == id && s.hasGuest() && !m.storageHangs(s) && s.Impairment.Fault != cluster.FaultDead
+	return s.Owner == id && m.savedFromEviction(s, id) && !m.storageHangs(s) && s.Impairment.Fault != cluster.FaultDead
 }
 
 // whySpared returns why a node that was condemned because of s should not be fenced after all, or "" if it
@@ -199,6 +214,9 @@ func (m *Manager) whySpared(id cluster.NodeID, s *service) string {
 func (m *Manager) evict(id cluster.NodeID) {
 	c, by := m.node(id).PendingEviction, m.memberAfter(id)
 	c.Evicted = true
+	if s := m.Services[c.For]; m.keepsTrials(s) {
+		s.Trials.StopUnreliable, by = true, id
+	}
 	why := "fault_fencing: the node can neither run nor stop " + c.For
 	m.note(0, "err", "evicting %s: %s", m.nodeName(id), why)
 	m.addHistory(cluster.Entry{What: "evict", From: by, To: id, Reason: why})
@@ -208,17 +226,16 @@ func (m *Manager) evict(id cluster.NodeID) {
 			m.addHistory(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: "ends with its node; " + why})
 		}
 	}
-	m.do(Evict{On: by, Victim: id})
+	m.do(Evict{On: by, Victim: id, Reset: by == id})
 	m.startTimer(m.conf.RingTimeout()+GraceTime, evictTimer, id)
 }
 
-// recoverFailed moves a VM from failed to stopped, so that it can start again. It applies with
-// fault_fencing, if the VM's stop failed on a node that has since been confirmed off. The VM stays failed if
-// an administrator had requested the stop (clusvcadm -s or -d).
+// recoverFailed moves a service from failed to stopped, so that it can start again. Its stop has failed on a node
+// that has since been off. The service stays failed if an administrator had requested the stop (clusvcadm -s or -d).
 func (m *Manager) recoverFailed(s *service, id cluster.NodeID) {
-	onlyThere := s.State == cluster.Failed && s.Job == nil && slices.Equal(s.MayRun, cluster.NodeIDs{id}) && s.PendingMigration == nil
+	there := slices.Equal(s.MayRun, cluster.NodeIDs{id}) || m.ChecksServices() && len(s.MayRun) == 0 && s.LastOwner == id
 	requested := s.StoppedBy == stop || s.StoppedBy == disable
-	if onlyThere && !requested && m.fencesFor(s) {
+	if s.State == cluster.Failed && there && s.Job == nil && s.PendingMigration == nil && !requested {
 		m.transition(s, cluster.Stopped)
 	}
 }

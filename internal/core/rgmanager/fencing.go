@@ -258,7 +258,9 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 	m.node(id).Shared = sharedStorage{}
 	m.forgetManualFence(id)
 	for _, s := range m.order {
-		m.recoverFailed(s, id)
+		if m.fencesFor(s) {
+			m.recoverFailed(s, id)
+		}
 		m.clearOwner(s, id, knownDown)
 		m.migrationResolved(s, id)
 	}

@@ -26,6 +26,14 @@ type HealthChanged struct {
 	Health cluster.NodeHealth
 }
 
+// Since returns the protocol version that the event needs.
+func (e HealthChanged) Since() int {
+	if len(e.Health.Services) > 0 {
+		return featureServices
+	}
+	return 0
+}
+
 func (HealthChanged) kind() string { return "health" }
 
 func (e HealthChanged) String() string {
@@ -165,6 +173,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	}
 	before := n.Health
 	n.Health, n.Spared = health{NodeHealth: ev.Health}, ""
+	m.reviseTrials(ev.Node, &before)
 	if !m.Quorate || !n.hasReported() {
 		return
 	}

@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,13 +16,14 @@ import (
 
 // forbidden returns the class of the problems of node `to` that rule out a move of a VM from node `from`.
 func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func(*cluster.Problem) bool {
-	return cluster.Move{Live: live, FromLocal: m.hasProblem(s, from, isUnshared), Hooks: m.node(to).Health.Hooks}.Forbids
+	hooks := m.node(to).Health.Hooks && !m.keepsTrials(s)
+	return cluster.Move{Live: live, FromLocal: m.hasProblem(s, from, isUnshared), Hooks: hooks}.Forbids
 }
 
 // mayMove reports whether a VM that runs on `from` may be relocated to another node.
 func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
 	healthy := len(m.node(to).Health.Problems) == 0
-	return !m.awaitsLibvirt(s, to) && (healthy || !m.hasProblem(s, to, m.forbidden(s, from, to, false)))
+	return !m.awaitsLibvirt(s, to) && m.otherAccounts(s, to) == "" && (healthy || !m.hasProblem(s, to, m.forbidden(s, from, to, false)))
 }
 
 // mayTry reports whether the manager may move a running service to a node by itself, with a job of the kind
@@ -57,14 +59,14 @@ func (m *Manager) refusedAtHome(s *service, j *job) bool {
 	return j.Kind == migrate && j.Drain != 0 && j.Drain == j.Target && s.Home == j.Target && m.libvirtJudges(s, s.Home)
 }
 
-// relocatesVM reports whether a job stops a running VM in order to start it on another node.
-func (m *Manager) relocatesVM(s *service, j *job, from cluster.NodeID) bool {
-	return j.Kind == relocate && s.conf.VM != nil && from != 0 && j.Target != from
+// relocatesRunning reports whether a job stops a running service in order to start it on another node.
+func (m *Manager) relocatesRunning(s *service, j *job, from cluster.NodeID) bool {
+	return j.Kind == relocate && (s.conf.VM != nil || m.ChecksServices()) && from != 0 && j.Target != from
 }
 
 // destinations returns the nodes for which a job would stop a running VM. One of them must be fit for it.
 func (m *Manager) destinations(s *service, j *job) cluster.NodeIDs {
-	if !m.relocatesVM(s, j, s.Owner) {
+	if !m.relocatesRunning(s, j, s.Owner) {
 		return nil
 	}
 	if anyNode := j.Target == 0 || j.Drain == s.Owner || j.Remedy; !anyNode {
@@ -102,7 +104,7 @@ func isOldData(p *cluster.Problem) bool { return p.Need.Kind.MayBeOld() || isUns
 
 // whyNotMoved explains why mayMove is false for a node.
 func (m *Manager) whyNotMoved(s *service, to cluster.NodeID) reason.Reason {
-	why := reason.New(placement.NotReady, m.problems(s, to, m.forbidden(s, s.Owner, to, false)))
+	why := reason.New(placement.NotReady, cmp.Or(m.problems(s, to, m.forbidden(s, s.Owner, to, false)), m.otherAccounts(s, to)))
 	if m.awaitsLibvirt(s, to) {
 		why = reason.New(placement.NoLibvirt)
 	}

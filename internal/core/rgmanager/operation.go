@@ -49,6 +49,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 	}
 	switch j.Phase {
 	case starting:
+		m.noteStart(s, j.Node, ev.Error)
 		if ev.Error != "" {
 			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
 			m.disown(s, j.Node, cluster.Recoverable)
@@ -76,6 +77,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.stopRefused(s)
 			return
 		}
+		s.Trials.StopUnreliable = ev.Error != "" && m.keepsTrials(s) && (s.Trials.StopUnreliable || j.Phase == cleaning)
 		if ev.Error != "" {
 			m.stopFailed(s, ev.Error)
 			return
@@ -197,6 +199,7 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	s.Owner, s.DefinedOn = id, id
 	m.setEmigration(s, "")
 	s.runsOnlyOn(id)
+	m.noteStart(s, id, "")
 	s.AwaitsCapacity = nil
 	// With Changed at 0, the service would count as never started. Without autostart, it would then not be
 	// recovered.

@@ -73,6 +73,9 @@ func (m *Manager) probed(ev Probed) {
 			continue
 		}
 		_, runs := slices.BinarySearch(ev.Running, s.name)
+		if booted := n.Rebooted && (cameUp || libvirtCameUp); booted && !runs {
+			m.recoverFailed(s, ev.Node)
+		}
 		m.applyProbe(s, ev.Node, runs)
 		m.updateDefinition(s, ev.Node, ev.Definitions[s.name])
 	}

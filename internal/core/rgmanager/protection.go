@@ -35,6 +35,11 @@ func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 		}
 	}
 	report.Services = len(examined)
+	for _, s := range examined {
+		if s.conf.VM == nil && slices.ContainsFunc(m.allowedNodes(s), func(id cluster.NodeID) bool { return id != s.Owner && m.unproven(s, id) }) {
+			report.Unproven = append(report.Unproven, s.name)
+		}
+	}
 	for _, id := range m.nodesWhere(func(n *node) bool { return n.Online }) {
 		risks, err := m.risks(id, examined, deviceProblem)
 		if err != nil {

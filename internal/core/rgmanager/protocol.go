@@ -20,6 +20,7 @@ const (
 	featureQuietMaintenance = 14 // a failed migration starts no VM in maintenance mode
 	featureOutage           = 14 // outage_timeout, and the delays of fencing after an outage
 	featureKilled           = 14 // a kill by the watchdog process is no failure of the guest
+	featureServices         = 14 // retries, readiness and fault_fencing cover <service>s, and a reboot clears a failed stop
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -34,6 +35,14 @@ func (m *Manager) speak(protocol int) {
 		m.RepairedAt = 0
 		for _, n := range m.allNodes {
 			n.Victim.Unreached, n.Victim.WatchdogOnly, n.Shared.Merged = false, false, false
+		}
+	}
+	if m.protocol < featureServices {
+		for _, s := range m.order {
+			s.Trials = trials{}
+		}
+		for _, n := range m.allNodes {
+			n.Health.Services = nil
 		}
 	}
 	if m.protocol < featureReadStamp {

@@ -11,7 +11,7 @@ import (
 
 // startObstacle returns why a start on a node is known to fail, or "" if no problem is known.
 func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
-	return cmp.Or(m.staleRecord(s, id), m.problems(s, id, preventsStart))
+	return cmp.Or(m.staleRecord(s, id), m.problems(s, id, preventsStart), m.otherAccounts(s, id))
 }
 
 // staleRecord returns why a node cannot start a VM from its record, or "" if it can.
@@ -35,6 +35,8 @@ func (m *Manager) defect(s *service, from, to cluster.NodeID) (cluster.RiskKind,
 		return cluster.RiskUnshared, on(to, isUnshared)
 	case m.hasProblem(s, to, isLostUplink):
 		return cluster.RiskNetwork, on(to, isLostUplink)
+	case s.Trials.Failures[to] != "":
+		return cluster.RiskPlacement, "its last start on " + m.nodeName(to) + " failed (" + s.Trials.Failures[to] + "); after the repair, relocate it there"
 	}
 	return "", ""
 }
@@ -63,13 +65,10 @@ func (m *Manager) notReady(s *service, id cluster.NodeID) string {
 	return cmp.Or(m.startObstacle(s, id), m.problems(s, id, anyProblem), defect)
 }
 
-// showReadiness sets NotReady and NoFailoverTarget in the status of a VM. A member that has
+// showReadiness sets NotReady and NoFailoverTarget in the status of a service. A member that has
 // reported no problem counts as a working target.
 func (m *Manager) showReadiness(shown *cluster.Service, s *service, online cluster.NodeIDs, anyProblems bool) {
-	if s.conf.VM == nil {
-		return
-	}
-	if anyProblems || m.knownStale(s.name) != "" {
+	if anyProblems || s.conf.VM == nil || m.knownStale(s.name) != "" {
 		for _, id := range m.allowedNodes(s) {
 			if text := m.notReady(s, id); text != "" {
 				shown.NotReady = append(shown.NotReady, cluster.NotReady{Node: id, Reason: text})

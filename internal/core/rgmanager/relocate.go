@@ -32,7 +32,7 @@ func (m *Manager) tryNextNode(s *service) {
 	requested := m.fit(s, j.Target, online)
 	// A VM that was running returns to its node rather than start on one that is unfit for it.
 	unfit := func(id cluster.NodeID) bool {
-		return m.relocatesVM(s, j, j.From) && id != j.From && !m.mayMove(s, j.From, id)
+		return m.relocatesRunning(s, j, j.From) && id != j.From && !m.mayMove(s, j.From, id)
 	}
 	if j.Target != 0 && (requested.Rival != "" || requested.Rule == placement.NotReady || unfit(j.Target)) {
 		// The target has become unsuitable since it was chosen.

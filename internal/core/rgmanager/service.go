@@ -22,7 +22,8 @@ type service struct {
 	// contains no VM.
 	Demand demand `json:",omitzero"`
 	// Load is zero while balancing by load is off.
-	Load vmLoad `json:",omitzero"`
+	Load   vmLoad `json:",omitzero"`
+	Trials trials `json:",omitzero" since:"14"`
 	// booked lists the nodes on which Manager.ledger counts the service's memory and CPUs as allocated.
 	booked cluster.NodeIDs
 	// mayBeQueued saves a scan of Manager.Queued: if it is false, the service is not in that list.
@@ -39,7 +40,7 @@ type configured struct {
 	conf    *conf.Service
 	domain  *placement.Domain
 	group   *group // the anti-affinity group, or nil
-	retried bool   // failed starts are retried; see Manager.markRetried
+	retried bool   // see Manager.retries
 	removed bool   // deleted from cluster.conf, but not yet known to be stopped
 
 	successors []*service // the services that start after this one

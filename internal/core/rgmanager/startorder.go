@@ -74,7 +74,7 @@ func (m *Manager) comesUp(s *service) bool {
 			return false
 		case m.dependencyMet(s):
 			// Nothing starts a <service> again whose start has failed.
-			givenUp := s.State == cluster.Stopped && s.Changed != 0 && !s.retried && m.unattended(s)
+			givenUp := s.State == cluster.Stopped && s.Changed != 0 && !m.retries(s) && m.unattended(s)
 			return !givenUp || len(m.blockers(s, 0)) > 0
 		}
 		s = m.Services[s.conf.Depend]

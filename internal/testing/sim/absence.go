@@ -103,7 +103,7 @@ func (h powerSwitch) Ask(_ context.Context, _ *conf.Config, id cluster.NodeID) r
 	case !o.powered || !connected:
 	case o.standIn != nil:
 		return rgmanager.FindingRunning
-	case o.hasLeft() && slices.ContainsFunc(o.Names(), isVM):
+	case o.hasLeft() && len(o.Names()) > 0:
 		return rgmanager.FindingGuests
 	case o.hasLeft():
 		return rgmanager.FindingStopped

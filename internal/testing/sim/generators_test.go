@@ -42,7 +42,8 @@ var generators = []scheduleGenerator{
 	{name: "hangs", schedule: NewHangs, share: 2, reaches: []*regexp.Regexp{regexp.MustCompile(`was out of contact for more than`)}},
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},
-	{name: "services", schedule: NewServices, share: 6},
+	{name: "services", schedule: NewServices, share: 3},
+	{name: "trees", schedule: NewTrees, share: 3},
 	{name: "faults", schedule: NewFaults, share: 6},
 	{name: "probes", schedule: NewProbes, share: 3, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`impaired .*its disk requests fail`),

@@ -225,7 +225,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 			h.s.after(between(h.rng, 100, 20000), func() { h.s.incoming(a, -1) })
 		}
 	}
-	executor := daemon.Executor{Fencer: powerSwitch{h}, Inquirer: powerSwitch{h}, Network: h, Witness: h, EpochStore: h, Hypervisor: blockable{simhost.Hypervisor{Host: h.Host}, h.s, o.mayBlock}, Health: o.p,
+	executor := daemon.Executor{Reset: h.resetForService, Fencer: powerSwitch{h}, Inquirer: powerSwitch{h}, Network: h, Witness: h, EpochStore: h, Hypervisor: blockable{simhost.Hypervisor{Host: h.Host}, h.s, o.mayBlock}, Health: o.p,
 		Records: o.p.records, Cipher: labelCipher(o.p.boot()), RecordStored: func(string) {},
 		Kept: func(*conf.Service) (string, int64) { return "", 0 },
 		Log:  func(string, ...any) {}, Warn: func(string, ...any) {}}

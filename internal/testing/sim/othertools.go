@@ -213,6 +213,10 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 // is part of the record, so the limits of I13 apply.
 func (s *Sim) checkImageAtStart(h *host, name string, r *simhost.Run) {
 	has, last := s.world.Content[h.ImageOf(name)], s.world.Written[name]
+	if has < last && s.recordedWrites()[name] < last && s.lostState(name) && s.exempt(i13Kept, subject{host: h, service: name}) {
+		s.world.Written[name] = has // a wipe has destroyed every record of the image
+		return
+	}
 	if has < last && s.violated(i13Start, subject{host: h, service: name, run: r}, true) {
 		s.fail("I19", "%s starts on node %d on %s, which has write %d of %d", name, h.ID, h.ImageOf(name), has, last)
 	}

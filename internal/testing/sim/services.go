@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/admin/simhost"
@@ -17,6 +18,20 @@ func NewServices(seed uint64) *Schedule {
 	p.settings.agents = [...]string{"abcd", "ac", "bd"}[seed%3]
 	if len(p.settings.services) == 1 {
 		p.settings.agents = "abcd"
+	}
+	return p
+}
+
+// NewTrees is NewDefaults with a <service> in the place of the VM that has most of the faults.
+func NewTrees(seed uint64) *Schedule {
+	p := NewDefaults(seed)
+	p.settings.agents, p.settings.file = "a", strings.Replace(p.settings.file, `<vm name="a"`, `<service name="a"`, 1)
+	onlyForVMs := strings.Fields("move-disk hold job pause resume guest virsh-start poweroff reset force-off snapshot")
+	p.Commands = slices.DeleteFunc(p.Commands, func(c Command) bool { return slices.Contains(onlyForVMs, c.Verb) })
+	if seed%3 == 0 { // so that fault_fencing meets the other faults
+		p.add(9000, "fails stop vm:a node1 node2 cleanly")
+		p.add(20_000, "relocate vm:a")
+		p.add(130_000, "heal")
 	}
 	return p
 }
@@ -47,3 +62,11 @@ func (s services) Check(ctx context.Context, text, name string) (cluster.Health,
 
 // asVMs writes cluster.conf's services as machines, which settings.full undoes.
 var asVMs = strings.NewReplacer("<service ", "<vm ", `depend="service:`, `depend="vm:`)
+
+// resetForService is the reset by fault_fencing, which must cost no guest.
+func (h *host) resetForService(why string) {
+	h.s.trace(h.ID, "resets itself: %s", why)
+	h.s.checkFenced(h, h)
+	h.cutPower()
+	h.s.after(between(h.rng, 5000, 40000), h.boot)
+}

@@ -40,7 +40,9 @@ func (s *Sim) checkFenceVerified(p *process, ev rgmanager.Event) {
 		s.fail("I8", "node %d reports node %d as fenced, although it still answers on the cluster network", p.h.ID, f.Victim)
 	}
 	if f, ok := ev.(rgmanager.Fenced); ok && f.Error == "" && s.set.hasWitness() && len(f.Attempts) > 0 && f.Attempts[0].Device == "power" {
-		if victim := s.host(f.Victim); victim.lied == p.h && !victim.lieHidden && victim.visiblyWrites(p.h) {
+		victim := s.host(f.Victim)
+		booted := victim.proc != nil && victim.proc.core.Manager() != nil && !victim.proc.core.Manager().Formed() && len(victim.Runs) == 0 // so it has really been off
+		if victim.lied == p.h && !booted && !victim.lieHidden && victim.visiblyWrites(p.h) {
 			s.fail("I8", "node %d reports node %d as powered off, although it still writes to the witness", p.h.ID, f.Victim)
 		}
 	}

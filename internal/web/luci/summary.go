@@ -128,6 +128,7 @@ func (p picture) Assumptions() (all []assumption) {
 	if r := p.Protection; r != nil {
 		add(r.FencedOnlyByBMC, "A failed node's BMC still has power. Only a BMC can fence %s, so after a power failure the services wait for fence_ack_manual. A second fence method closes this gap.", "", "")
 		add(r.FenceUnproven, "The fence devices of %s switch the right machine. While no guest runs, fence_check --prove can test that.", "", "")
+		add(r.Unproven, "%s can start on the other nodes. A relocation to each node proves that.", "", "")
 		add(r.FenceUnchecked, "The fence devices of %s work. They have not been tested yet.", "/fencing", "Test them")
 	}
 	add(p.unlisted(), "No unmanaged guest runs on %s. The list of guests is still missing there.", "", "")
@@ -150,7 +151,7 @@ func (p picture) ProtectionSummary() string {
 	r := p.Protection
 	text := r.Summary()
 	unverified := len(r.FencedOnlyByBMC)+len(r.FenceUnchecked)+len(r.FenceUnproven) > 0
-	if unverified && len(r.Risks)+len(r.Defects) == 0 && r.Services > 0 {
+	if unverified && len(r.Risks)+len(r.Defects)+len(r.Unproven) == 0 && r.Services > 0 {
 		text = strings.TrimSuffix(text, ".") + ", provided that the failed node can be fenced."
 	}
 	if names := p.Status.RunningUnmanaged(); len(names) > 0 {

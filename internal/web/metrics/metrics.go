@@ -310,9 +310,10 @@ func service(s cluster.Service, p wire.Event, emit emitFunc) {
 	if s.Record != nil {
 		emit(recordBehind, truth(!s.Record.Current()), s.Name)
 	}
-	if kind == "vm" {
-		emit(noFailover, truth(s.NoFailoverTarget), s.Name)
+	if kind != "vm" {
+		return
 	}
+	emit(noFailover, truth(s.NoFailoverTarget), s.Name)
 	for _, n := range s.NotReady {
 		emit(notReady, 1, s.Name, nodeName(p, n.Node))
 	}
