@@ -12,7 +12,8 @@ import (
 
 // containerUp boots host $1 as a container. Its root is an overlay on the image $2, and its
 // writes go to the directory $3. It gets its own cgroup, named $4, because systemd manages
-// everything in its cgroup.
+// everything in its cgroup. Further arguments are options of systemd-nspawn.
+// Without nsenter, its /sys would show the interfaces of the rack.
 const containerUp = `set -e
 mkdir -p "$3"/{image,upper,work,root}
 mount -o loop,ro,noload "$2" "$3/image"
@@ -22,8 +23,8 @@ for c in /sys/fs/cgroup{,/systemd,/unified}; do
 done
 reboots=133
 while code=0
-	systemd-nspawn --quiet --register=no --keep-unit --capability=all --console=pipe --boot --machine="$1" \
-		--network-namespace-path="/run/netns/$1" --directory="$3/root" || code=$?
+	nsenter --net="/run/netns/$1" systemd-nspawn --quiet --register=no --keep-unit --capability=all --console=pipe --boot --machine="$1" \
+		--network-namespace-path="/run/netns/$1" --directory="$3/root" "${@:5}" || code=$?
 	[ $code = $reboots ]
 do :; done
 `
@@ -60,6 +61,9 @@ func (h *Host) startContainer(ctx context.Context) error {
 	defer log.Close()
 	run := func(script string) *exec.Cmd {
 		cmd := exec.Command("bash", "-c", script, "bash", h.Name, h.image, h.dir, strings.TrimPrefix(filepath.Base(h.lab.Logs), "fangnetz-")+"-"+h.Name)
+		for _, v := range h.volumes {
+			cmd.Args = append(cmd.Args, "--bind="+v.device+":/dev/mapper/"+v.Name)
+		}
 		cmd.Stdout, cmd.Stderr = log, log
 		return cmd
 	}

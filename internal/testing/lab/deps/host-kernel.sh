@@ -6,7 +6,7 @@ set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 
 boot_modules='virtio_pci virtio_rng virtio_net virtio_scsi sd_mod 9pnet_virtio 9p dm_mod'
-other_modules='configfs dlm drbd gfs2 crc32c_generic dm_mirror dm_snapshot dm_thin_pool ext4 loop bridge bonding tun softdog i6300esb sctp nfsd nfsv4 iscsi_tcp'
+other_modules='configfs dlm drbd gfs2 crc32c_generic dm_mirror dm_snapshot dm_thin_pool ext4 loop bridge bonding tun softdog i6300esb sctp nfsd nfsv3 nfsv4 iscsi_tcp'
 
 out=$2
 full=$out/package

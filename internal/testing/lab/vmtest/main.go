@@ -33,6 +33,7 @@ func main() {
 	flag.StringVar(&r.debian, "debian", "bookworm", "Debian `release` of the hosts")
 	flag.IntVar(&r.hosts, "hosts", 2, "`number` of hosts, at most 3")
 	flag.BoolVar(&r.containers, "containers", false, "hosts are containers: much faster where virtual machines are emulated, and without AppArmor")
+	flag.StringVar(&r.volumes, "volumes", "", "comma-separated `names` of shared disks in /dev/mapper of the containers")
 	dist := flag.String("dist", "dist", "`folder` of the package")
 	lab.Main(func(ctx context.Context) error {
 		if !r.containers && !lab.KVM() {
@@ -54,6 +55,7 @@ type reader struct {
 	limit  time.Duration // for a boot or a command
 
 	containers bool
+	volumes    string
 }
 
 func (r *reader) follow(ctx context.Context, dist string, documents []string) (err error) {
@@ -64,6 +66,11 @@ func (r *reader) follow(ctx context.Context, dist string, documents []string) (e
 	r.dir = filepath.Join(r.lab.Logs, "you")
 	if err := r.lay(dist); err != nil {
 		return err
+	}
+	for name := range strings.FieldsFuncSeq(r.volumes, func(c rune) bool { return c == ',' }) {
+		if _, err := r.lab.AddVolume(ctx, name, 256<<20); err != nil {
+			return err
+		}
 	}
 	if err := r.powerOn(ctx); err != nil {
 		return err
