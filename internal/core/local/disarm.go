@@ -25,12 +25,14 @@ func (c *Core) permitDisarming() {
 	c.replica.WithdrawWatchdog()
 }
 
-// awaitSweep reports whether a departure waits for a search for services that the watchdog would kill. A node that
-// neither feeds its watchdog nor has outage_timeout has no time for a shutdown.
+func (c *Core) staysArmed() bool { return len(c.Conf().Nodes) > 1 && !c.MayDisarm() }
+
+// awaitSweep reports whether a departure waits for a search for services that the watchdog or the shutdown of
+// the host would kill. A node that neither feeds its watchdog nor has outage_timeout has no time for a shutdown.
 func (c *Core) awaitSweep() bool {
 	m, d := c.replica.Manager(), &c.disarming
-	mayLeaveServices := m != nil && len(c.Conf().Nodes) > 1 && (!m.Quorate || m.LeavesBehind(c.local))
-	if mayLeaveServices && !d.swept && !c.MayDisarm() && (c.Feeds(c.now) || c.Keeps(c.now)) {
+	mayLeaveServices := m != nil && (!m.Quorate || m.LeavesBehind(c.local))
+	if mayLeaveServices && !d.swept && (c.staysArmed() || c.hostShutdown) && (c.Feeds(c.now) || c.Keeps(c.now)) {
 		d.swept, d.sweep = true, c.task(Poll{On: c.local}, "")
 		c.start(d.sweep)
 	}
@@ -44,15 +46,16 @@ func (c *Core) swept(seen Polled) {
 		c.disarming.swept = false // a quorum has formed, and empties this node
 		return
 	}
-	if c.MayDisarm() { // since the search began
-		c.depart()
-		return
+	why := "no quorum has stored that this node disarms its watchdog"
+	if !c.staysArmed() {
+		why = "the host is shutting down"
 	}
 	c.holdStill() // a deferred order would block the stop
 	for _, svc := range c.Conf().Services {
 		name := svc.FullName()
-		if svc.VM != nil && seen.VMs[svc.Name].Running || slices.Contains(seen.Services, name) {
-			c.log(LevelWarn, "shutting the service down before cmand exits, because no quorum has stored that this node disarms its watchdog", "service", name)
+		runs := svc.VM != nil && seen.VMs[svc.Name].Running || slices.Contains(seen.Services, name)
+		if doomed := c.staysArmed() || c.hostShutdown && svc.VM != nil; runs && doomed {
+			c.log(LevelWarn, "shutting the service down before cmand exits, because "+why, "service", name)
 			c.execute(rgmanager.Stop{On: c.local, Service: name})
 		}
 	}

@@ -90,22 +90,17 @@ func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
 		case s.Job != nil:
 		case s.Owner == id && (!s.Frozen || stranded || m.endsWithHost(s, id)):
 			m.vacate(s)
-		case s.State != cluster.Disabled || !s.MayRun.Has(id) || s.PendingMigration != nil:
-		case m.endsWithHost(s, id):
-			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyNodeLeaving, m.nodeName(id))})
-		case stranded:
+		case stranded && s.State == cluster.Disabled && s.MayRun.Has(id) && s.PendingMigration == nil:
 			// A failed stop makes the service failed, so that it is not stopped again without end.
 			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyClusterStopping)})
 		}
 	}
 }
 
-// endsWithHost reports whether the shutdown of a host would kill a frozen guest, or a disabled one that was started
-// manually. That guest is shut down instead, and stays frozen or disabled.
+// endsWithHost reports whether the shutdown of a host would kill a frozen guest. That guest is shut down instead,
+// and stays frozen.
 func (m *Manager) endsWithHost(s *service, id cluster.NodeID) bool {
-	frozen := s.Frozen && s.Owner == id && s.hasGuest()
-	manual := s.State == cluster.Disabled && s.conf.VM != nil && s.UnmanagedOn == id && len(s.MayRun.Without(id)) == 0
-	return m.node(id).HostShutdown && (frozen || manual && m.protocol >= featureDisarm)
+	return s.Frozen && s.Owner == id && m.node(id).HostShutdown && s.hasGuest()
 }
 
 // vacate migrates or stops one service of a node that is being emptied, according to the node's shutdown

@@ -47,11 +47,16 @@ func (m *Manager) markRestored() {
 func (m *Manager) Restored(id cluster.NodeID) bool { return m.node(id).Restored }
 
 // syncedSerial returns the highest serial of a member that was not still joining. A joining node can have the newest
-// Intent without the newest VM records. If all members were joining, the result sets no limit.
+// Intent without the newest VM records. The result sets no limit if all members were joining, or if one could
+// not store what it had.
 func (m *Manager) syncedSerial() Time {
 	var serials []Time
 	for id, n := range m.allNodes {
-		if n.isMember() && m.Roster.Of(id) != epoch.Joining {
+		switch holding := m.Roster.Of(id); {
+		case !n.isMember() || holding == epoch.Joining:
+		case holding == epoch.Lagging:
+			return math.MaxInt64
+		default:
 			serials = append(serials, max(n.Brought, n.Stored.Serial))
 		}
 	}

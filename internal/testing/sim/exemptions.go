@@ -375,7 +375,7 @@ var exemptions = []exemption{
 		ends:   "when that cmand has ended",
 		applies: func(_ *Sim, c subject) bool {
 			core, m := c.process.core, c.process.core.Manager()
-			unstored := !m.Quorate || m.Protocol() == 13 || m.Nodes[c.process.h.ID].WatchdogChanged.Serial != 0
+			unstored := !m.Quorate || !m.Leaves(c.process.h.ID) || m.Protocol() == 13 || m.Nodes[c.process.h.ID].WatchdogChanged.Serial != 0
 			return c.operation == "stop" && core.Leaving() && !core.MayDisarm() && unstored
 		},
 	}, {

@@ -16,6 +16,11 @@ func (s *Sim) checkPromise() {
 			continue
 		}
 		c := s.settings(h.disk.conf).conf
+		for _, o := range s.hosts { // the host may have been unable to store the removal of a VM
+			if newer := s.settings(o.disk.conf).conf; newer.Version > c.Version {
+				c = newer
+			}
+		}
 		managed := slices.DeleteFunc(h.Names(), func(name string) bool { return c.Service(name) == nil })
 		relying := s.relyOnWatchdog(h)
 		for _, name := range managed {
