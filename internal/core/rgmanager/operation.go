@@ -113,6 +113,9 @@ func (m *Manager) stopFailed(s *service, why string) {
 	s.Changed = m.Now
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
+	if s.Trials.StopUnreliable && m.fencesFor(s) {
+		m.noteSpared(j.Node, "the stop of "+s.name+" may fail on every node; check its agents")
+	}
 	switch {
 	case j.Kind == disable && j.TryOtherNodes: // the service was already failed
 		m.transition(s, cluster.Disabled)

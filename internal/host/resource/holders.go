@@ -117,7 +117,7 @@ func holdersOf(number string) string {
 	for _, pid := range usersOfDevice(number) {
 		by = append(by, describeProcess(pid))
 	}
-	return cmp.Or(cluster.Abbreviate(by), "the kernel, as for a loop device, the NFS server or a mount namespace without processes; see losetup and lsns")
+	return cmp.Or(cluster.Abbreviate(by), "the kernel, as for an overlay, a loop device, the NFS server or a mount namespace without processes; see findmnt -t overlay,nsfs and losetup")
 }
 
 // dislodge removes the stray mounts of a device, and returns the processes that must end. A namespace that has

@@ -33,6 +33,9 @@ func TestStopNeedsTheDevice(t *testing.T) {
 		wants(t, "the device after "+c.name, openExclusively(os.Getenv("DISK")), "")
 		shell(t, `[ $(pkill -c -r S,R -x sleep) = $1 ]`, c.survivors)
 	}
+	wants(t, "start before a socket", act(t, "start", 0, "fs", plain...), "")
+	shell(t, `perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new(Local => "/mnt/data/s", Listen => 1); sleep 300 unless fork' >/dev/null 2>&1`)
+	wants(t, "forced stop with a socket", act(t, "stop", 0, "fs", append(plain, "force_unmount", "1")...), "")
 	// On this node, the name may belong to another disk.
 	shell(t, `mount $DISK /mnt/other`)
 	wants(t, "stop of what was never started", act(t, "stop", 0, "fs", append(plain, "force_unmount", "1")...), "")

@@ -3,6 +3,7 @@ package resource
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -76,6 +77,24 @@ func unusableScript(root, file string) string {
 		return file + " does not exist"
 	case err == nil && (!info.Mode().IsRegular() || info.Mode()&0o111 == 0):
 		return file + " is not executable"
+	case err == nil && filepath.Join("/", root) == "/":
+		return missingInterpreter(file)
+	}
+	return ""
+}
+
+func missingInterpreter(script string) string {
+	f, err := os.Open(script)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	var interpreter string
+	if _, err := fmt.Fscanf(io.LimitReader(f, 256), "#!%s", &interpreter); err != nil {
+		return ""
+	}
+	if system := slices.Contains([]string{"/bin", "/usr/bin"}, filepath.Dir(interpreter)); system && missingFile(interpreter) != "" {
+		return script + " needs " + interpreter + ", which does not exist"
 	}
 	return ""
 }

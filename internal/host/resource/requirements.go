@@ -115,10 +115,12 @@ func (w *requirementWalk) unit(t *task) string {
 	switch u := t.showUnit(unit); {
 	case u["LoadState"] == "masked":
 		return unit + " is masked"
+	case u.supervises() && (u["KillMode"] == "process" || u["KillMode"] == "none"):
+		w.Advice = append(w.Advice, unit+" has KillMode="+u["KillMode"]+", so a stop can leave processes behind")
 	case u.supervises():
-	case len(u.instances("Wants")) > 0:
-		instance := strings.TrimSuffix(slices.Min(u.instances("Wants")), ".service")
-		w.Advice = append(w.Advice, fmt.Sprintf(`%s supervises no process, and stands for all its instances; use file="/etc/init.d/%s"`, unit, instance))
+	case len(t.members(u)) > 0:
+		instance := strings.TrimSuffix(slices.Min(t.members(u)), ".service")
+		w.Advice = append(w.Advice, fmt.Sprintf(`%s supervises no process, and stands for other units; use file="/etc/init.d/%s"`, unit, instance))
 	case !hasStatus.MatchString(text):
 		w.Advice = append(w.Advice, unit+" supervises no process, so the cluster cannot notice a dead daemon; use a unit without RemainAfterExit, or a script with the action status")
 	}

@@ -10,7 +10,8 @@ import (
 
 // What an earlier resource may provide is unproven, and no obstacle.
 func TestRequirements(t *testing.T) {
-	if !apart(t, `ip link add name here type veth peer name there; ip link set here up; ip addr add 10.9.0.1/24 dev here`) {
+	if !apart(t, `ip link add name here type veth peer name there; ip link set here up; ip addr add 10.9.0.1/24 dev here
+		mount -t tmpfs none /mnt; echo '#! /bin/nosh -e' >/mnt/script; chmod +x /mnt/script`) {
 		return
 	}
 	h := NewHost(nil, nil)
@@ -19,6 +20,7 @@ func TestRequirements(t *testing.T) {
 	for resources, want := range map[string]string{
 		fs + `<ip address="10.9.0.9"/>`:                                                "true [/dev/vg/d] [here] 0 ",
 		`<ip address="10.9.0.9" monitor_link="0"/>`:                                    "true [] [] 0 ",
+		`<script name="s" file="/mnt/script"/>`:                                        "false [] [] 1 ",
 		`<ip address="10.8.0.9"/>`:                                                     "true [] [] 1 ",
 		`<script name="s" file="/bin/true"><ip address="10.8.0.9"/></script>`:          "false [] [] 0 ",
 		fs + `<lvm name="l" vg_name="vg"/>`:                                            "false [] [] 0 ",

@@ -9,8 +9,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 var (
@@ -87,7 +89,7 @@ func (t *task) loadsRedirect(text string, depth int) bool {
 }
 
 // script runs the file of a script resource, or the unit that answers for it. If that unit supervises no process,
-// the state of the daemon comes from its instances, or else from the script itself.
+// the state of the daemon comes from its members, or else from the script itself.
 func (t *task) script() error {
 	unit, text := t.scriptUnit()
 	if unit == "" {
@@ -100,18 +102,21 @@ func (t *task) script() error {
 			return t.runScript(t.call.Action, skipRedirect)
 		}
 	}
-	asksScript := !u.supervises() && len(u.instances("Wants")) == 0 && hasStatus.MatchString(text)
+	asksScript := !u.supervises() && len(t.members(u)) == 0 && hasStatus.MatchString(text)
 	runs := func() bool { return t.runScript("status", skipRedirect) == nil }
 	switch t.call.Action {
 	case "start":
 		if asksScript && !runs() {
 			_ = t.stopUnit(unit) // systemd would not start an active unit
 		}
-		return t.startUnit(unit, u)
+		if err := t.startUnit(unit, u); err != nil || !asksScript {
+			return err
+		}
+		return t.awaitDaemon(runs)
 	case "stop":
 		err := t.stopUnit(unit)
-		for _, instance := range u.instances("ConsistsOf") {
-			err = cmp.Or(err, t.stopUnit(instance))
+		for part := range strings.FieldsSeq(u["ConsistsOf"]) { // systemd stops them too, but does not wait
+			err = cmp.Or(err, t.stopUnit(part))
 		}
 		if err == nil && asksScript && runs() {
 			return t.runScript("stop", skipRedirect)
@@ -122,6 +127,18 @@ func (t *task) script() error {
 		return t.runScript("status", skipRedirect)
 	}
 	return t.checkUnit(unit, u)
+}
+
+// daemonTime is how long a started script may report that its daemon does not run. It is the default status interval.
+const daemonTime = 30 * time.Second
+
+func (t *task) awaitDaemon(runs func() bool) error {
+	for deadline := time.Now().Add(daemonTime); !runs(); {
+		if time.Now().After(deadline) || wait.Sleep(t.ctx, time.Second) != nil {
+			return t.fail(1, "the script has started, but its action status finds no daemon")
+		}
+	}
+	return nil
 }
 
 func (t *task) runScript(action string, env ...string) error {

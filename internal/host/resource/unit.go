@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -13,7 +14,7 @@ import (
 type unitProperties map[string]string
 
 func (t *task) showUnit(unit string) unitProperties {
-	out, _ := t.run("systemctl", "show", "--property=Id,LoadState,RemainAfterExit,Wants,ConsistsOf", "--", unit) // expectUnit reports a failure
+	out, _ := t.run("systemctl", "show", "--property=LoadState,SubState,Type,RemainAfterExit,KillMode,ExecStart,ExecMainCode,Wants,Requires,ConsistsOf", "--", unit) // expectUnit reports a failure
 	u := unitProperties{}
 	for line := range strings.SplitSeq(out, "\n") {
 		key, value, _ := strings.Cut(line, "=")
@@ -25,15 +26,28 @@ func (t *task) showUnit(unit string) unitProperties {
 // supervises reports whether the unit becomes inactive when its processes end.
 func (u unitProperties) supervises() bool { return u["RemainAfterExit"] != "yes" }
 
-// instances returns the units for which an umbrella unit stands, such as postgresql@15-main.service. The property
-// Wants has those that it starts, and ConsistsOf those that it stops.
-func (u unitProperties) instances(property string) []string {
-	prefix := strings.TrimSuffix(u["Id"], ".service") + "@"
-	return slices.DeleteFunc(strings.Fields(u[property]), func(unit string) bool { return u.supervises() || !strings.HasPrefix(unit, prefix) })
+// members returns the daemons for which an umbrella unit stands, such as postgresql@15-main.service. An umbrella
+// runs nothing itself, and both starts and stops them.
+func (t *task) members(u unitProperties) []string {
+	if umbrella := u["ExecStart"] == "" || runsTrue.MatchString(u["ExecStart"]); u.supervises() || !umbrella {
+		return nil
+	}
+	started := strings.Fields(u["Wants"] + " " + u["Requires"])
+	return slices.DeleteFunc(strings.Fields(u["ConsistsOf"]), func(unit string) bool {
+		return !slices.Contains(started, unit) || t.showUnit(unit)["Type"] == "oneshot"
+	})
+}
+
+var runsTrue = regexp.MustCompile(`path=(\S*/)?true ;`)
+
+// killed reports whether a unit has remained active after a signal has ended its main process.
+func (u unitProperties) killed() bool {
+	const bySignal = "2" // CLD_KILLED
+	return u["SubState"] == "exited" && u["Type"] != "oneshot" && u["ExecMainCode"] == bySignal
 }
 
 func (t *task) startUnit(unit string, u unitProperties) error {
-	all := append(u.instances("Wants"), unit)
+	all := append(t.members(u), unit)
 	t.orderShutdown(all)
 	// reset-failed clears systemd's start rate limit. The error is ignored, because the command fails if
 	// the unit is not loaded.
@@ -45,7 +59,10 @@ func (t *task) startUnit(unit string, u unitProperties) error {
 }
 
 func (t *task) checkUnit(unit string, u unitProperties) error {
-	for _, name := range append(u.instances("Wants"), unit) {
+	if t.call.Action == "status" && u.killed() {
+		return t.fail(notRunning, "the main process of %s was killed", unit)
+	}
+	for _, name := range append(t.members(u), unit) {
 		if err := t.expectUnit(name, "active", "reloading", "refreshing"); err != nil {
 			return err
 		}

@@ -38,14 +38,29 @@ func (t *task) below(point string) ([]mount, error) {
 }
 
 // users returns the processes that keep the mounts busy: those whose working directory, root directory,
-// executable, or an open or mapped file is on one of the mounts. Mount IDs are compared instead of devices,
+// executable, a socket, or an open or mapped file is on one of the mounts. Mount IDs are compared instead of devices,
 // because a bind mount shares its device with the rest of the file system. A comparison by device, as in
 // fuser -m, would list the users of the whole file system.
 func users(mounts []mount) []int {
+	sockets := boundSockets(mounts)
 	mounts = append(copies(mounts), mounts...) // Appending in this order leaves the caller's slice unchanged.
 	return usersOf(func(file unix.Statx_t) bool {
-		return slices.ContainsFunc(mounts, func(m mount) bool { return m.id == file.Mnt_id })
+		bound := file.Mode&unix.S_IFMT == unix.S_IFSOCK && sockets[strconv.FormatUint(file.Ino, 10)]
+		return bound || slices.ContainsFunc(mounts, func(m mount) bool { return m.id == file.Mnt_id })
 	})
+}
+
+// boundSockets returns the inode numbers of the UNIX sockets whose files are on the mounts.
+func boundSockets(mounts []mount) map[string]bool {
+	inodes := map[string]bool{}
+	table, _ := os.ReadFile("/proc/net/unix")
+	for line := range strings.Lines(string(table)) {
+		f := strings.Fields(line) // the last two are the inode and the path
+		if len(f) == 8 && slices.ContainsFunc(mounts, func(m mount) bool { return strings.HasPrefix(f[7], m.point+"/") }) {
+			inodes[f[6]] = true
+		}
+	}
+	return inodes
 }
 
 // processes returns the IDs of all processes, in ascending order.
@@ -179,7 +194,7 @@ func (t *task) usedBy(point string) string {
 // mountOf returns the statx result with a file's mount ID. It does not contact a file server.
 func mountOf(file string) (unix.Statx_t, error) {
 	var st unix.Statx_t
-	err := unix.Statx(unix.AT_FDCWD, file, unix.AT_STATX_DONT_SYNC|unix.AT_NO_AUTOMOUNT, unix.STATX_MNT_ID, &st)
+	err := unix.Statx(unix.AT_FDCWD, file, unix.AT_STATX_DONT_SYNC|unix.AT_NO_AUTOMOUNT, unix.STATX_MNT_ID|unix.STATX_TYPE|unix.STATX_INO, &st)
 	if err == nil && st.Mask&unix.STATX_MNT_ID == 0 {
 		err = fmt.Errorf("the kernel does not report the mount ID of %s", file)
 	}
