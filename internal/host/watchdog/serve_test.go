@@ -538,6 +538,10 @@ func TestSocketComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := serveOn(t, socket, nil)
+	// Serve fails if its socket is removed between its creation and its chmod.
+	if _, err := Describe(t.Context(), socket); err != nil {
+		t.Fatal(err)
+	}
 	for _, gone := range []string{socket, filepath.Dir(socket)} {
 		if err := os.RemoveAll(gone); err != nil {
 			t.Fatal(err)
