@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"os"
@@ -125,13 +124,5 @@ func serverRuns(file, mark string) bool { return slices.Contains(having(mark), r
 
 // having returns the IDs of the processes that have arg among their arguments.
 func having(arg string) []int {
-	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-	var pids []int
-	for _, file := range files {
-		text, _ := os.ReadFile(file)
-		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file))); err == nil && slices.ContainsFunc(bytes.Split(text, []byte{0}), func(a []byte) bool { return string(a) == arg }) {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
+	return slices.DeleteFunc(processes(), func(pid int) bool { return !slices.Contains(argumentsOf(pid), arg) })
 }

@@ -51,8 +51,7 @@ func (t *task) confirmStop(reported error) error {
 func matching(command *regexp.Regexp) []int {
 	own, _ := os.Readlink("/proc/self/ns/pid")
 	return slices.DeleteFunc(processes(), func(pid int) bool {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		namespace, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
-		return namespace != own || !command.MatchString(strings.ReplaceAll(string(text), "\x00", " "))
+		return namespace != own || !command.MatchString(strings.Join(argumentsOf(pid), " "))
 	})
 }

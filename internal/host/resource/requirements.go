@@ -112,14 +112,15 @@ func (w *requirementWalk) unit(t *task) string {
 	if unit == "" {
 		return ""
 	}
-	switch u := t.showUnit(unit); {
+	u := t.showUnit(unit)
+	switch members := t.members(u); {
 	case u["LoadState"] == "masked":
 		return unit + " is masked"
 	case u.supervises() && (u["KillMode"] == "process" || u["KillMode"] == "none"):
 		w.Advice = append(w.Advice, unit+" has KillMode="+u["KillMode"]+", so a stop can leave processes behind")
 	case u.supervises():
-	case len(t.members(u)) > 0:
-		instance := strings.TrimSuffix(slices.Min(t.members(u)), ".service")
+	case len(members) > 0:
+		instance := strings.TrimSuffix(slices.Min(members), ".service")
 		w.Advice = append(w.Advice, fmt.Sprintf(`%s supervises no process, and stands for other units; use file="/etc/init.d/%s"`, unit, instance))
 	case !hasStatus.MatchString(text):
 		w.Advice = append(w.Advice, unit+" supervises no process, so the cluster cannot notice a dead daemon; use a unit without RemainAfterExit, or a script with the action status")

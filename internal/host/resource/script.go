@@ -102,14 +102,15 @@ func (t *task) script() error {
 			return t.runScript(t.call.Action, skipRedirect)
 		}
 	}
-	asksScript := !u.supervises() && len(t.members(u)) == 0 && hasStatus.MatchString(text)
+	members := t.members(u)
+	asksScript := !u.supervises() && len(members) == 0 && hasStatus.MatchString(text)
 	runs := func() bool { return t.runScript("status", skipRedirect) == nil }
 	switch t.call.Action {
 	case "start":
 		if asksScript && !runs() {
 			_ = t.stopUnit(unit) // systemd would not start an active unit
 		}
-		if err := t.startUnit(unit, u); err != nil || !asksScript {
+		if err := t.startUnits(append(members, unit)); err != nil || !asksScript {
 			return err
 		}
 		return t.awaitDaemon(runs)
@@ -126,7 +127,10 @@ func (t *task) script() error {
 	if asksScript {
 		return t.runScript("status", skipRedirect)
 	}
-	return t.checkUnit(unit, u)
+	if t.call.Action == "status" && u.killed() {
+		return t.fail(notRunning, "the main process of %s was killed", unit)
+	}
+	return t.checkUnits(append(members, unit))
 }
 
 // daemonTime is how long a started script may report that its daemon does not run. It is the default status interval.

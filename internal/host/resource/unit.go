@@ -46,8 +46,7 @@ func (u unitProperties) killed() bool {
 	return u["SubState"] == "exited" && u["Type"] != "oneshot" && u["ExecMainCode"] == bySignal
 }
 
-func (t *task) startUnit(unit string, u unitProperties) error {
-	all := append(t.members(u), unit)
+func (t *task) startUnits(all []string) error {
 	t.orderShutdown(all)
 	// reset-failed clears systemd's start rate limit. The error is ignored, because the command fails if
 	// the unit is not loaded.
@@ -55,14 +54,11 @@ func (t *task) startUnit(unit string, u unitProperties) error {
 	if _, err := t.run("systemctl", append([]string{"start", "--"}, all...)...); err != nil {
 		return err
 	}
-	return t.checkUnit(unit, u)
+	return t.checkUnits(all)
 }
 
-func (t *task) checkUnit(unit string, u unitProperties) error {
-	if t.call.Action == "status" && u.killed() {
-		return t.fail(notRunning, "the main process of %s was killed", unit)
-	}
-	for _, name := range append(t.members(u), unit) {
+func (t *task) checkUnits(all []string) error {
+	for _, name := range all {
 		if err := t.expectUnit(name, "active", "reloading", "refreshing"); err != nil {
 			return err
 		}

@@ -91,6 +91,12 @@ func commandOf(pid int) string {
 	return strings.TrimSpace(string(name))
 }
 
+// argumentsOf returns the command line of a process. An empty string follows the last argument.
+func argumentsOf(pid int) []string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return strings.Split(string(text), "\x00")
+}
+
 func describeProcess(pid int) string { return fmt.Sprintf("%s (process %d)", commandOf(pid), pid) }
 
 // usersOf returns the processes that use one of the selected files, except for cmand and process 1.
