@@ -74,7 +74,7 @@ const shutdownTarget = "virt-guest-shutdown.target"
 func (t *task) orderShutdown(units []string) {
 	written := false
 	for _, unit := range units {
-		file := fmt.Sprintf("/run/systemd/system/%s.d/cmand.conf", unit)
+		file := fmt.Sprintf("/run/systemd/system/%s.d/cmand-shutdown.conf", unit) // cmand.conf would hide a packaged drop-in
 		if _, err := os.Stat(file); errors.Is(err, os.ErrNotExist) && !t.mayFollow(unit, shutdownTarget) {
 			_ = os.Mkdir(filepath.Dir(file), 0o755)
 			written = os.WriteFile(file, []byte("# cmand stops this unit.\n[Unit]\nBefore="+shutdownTarget+"\n"), 0o644) == nil || written
