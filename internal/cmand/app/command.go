@@ -65,6 +65,10 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			if err := proc.ExemptSelfFromOOM(); err != nil {
 				logs.logger().Info("cannot exempt cmand and corosync from the OOM killer", "err", err)
 			}
+			// A cmand that waits for swap misses its heartbeats, and its healthy node is fenced.
+			if err := proc.LockMemory(); err != nil {
+				logs.logger().Info("cmand can be swapped out", "err", err)
+			}
 			err := serve(p, logs)
 			if err != nil {
 				notify(status(err.Error()))

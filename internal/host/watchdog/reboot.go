@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"strings"
 
+	"fangnetz/internal/sys/proc"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -48,8 +50,7 @@ func Harden() error {
 			break
 		}
 	}
-	// Lock all other pages only once they are touched, because Go reserves far more than it uses.
-	merr = errors.Join(merr, unix.Mlockall(unix.MCL_CURRENT|unix.MCL_FUTURE|unix.MCL_ONFAULT))
+	merr = errors.Join(merr, proc.LockMemory())
 	if merr != nil {
 		err = errors.Join(err, fmt.Errorf("cannot lock memory: %v", merr))
 	}

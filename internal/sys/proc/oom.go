@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // A child inherits its parent's oom_score_adj, and can fork before the parent could reset it. A protected
@@ -35,6 +37,10 @@ func ExemptFromOOM(pid int) error { return os.WriteFile(oomFile(pid), []byte(oom
 // ExemptSelfFromOOM exempts this process from the OOM killer. The children that this package starts keep the
 // previous oom_score_adj.
 func ExemptSelfFromOOM() error { return setOwnOOMScore(oomExempt) }
+
+// LockMemory keeps the pages of this process out of swap. It locks each only once it is touched, because Go reserves
+// far more than it uses.
+func LockMemory() error { return unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT) }
 
 func setOwnOOMScore(score string) error {
 	oomGuard.Lock()
