@@ -34,7 +34,7 @@ type witnessPlan struct {
 // pairOf returns two nodes that the command has reached. `text` is their cluster.conf, if they have one.
 func pairOf(cluster string, names []string, hosts map[string]*shellHost, text []byte) witness.Pair {
 	return witness.Pair{
-		Owner: witness.Owner{Cluster: cluster, Nodes: names}, Uses: witness.UsesOf(text),
+		Owner: witness.Owner{Cluster: cluster, Nodes: names}, Uses: conf.StorageUsesOf(text),
 		Ask: func(ctx context.Context, node string, r witness.Request) witness.Reply {
 			// A step is finished even after an interrupt, so that it cannot overtake its own clean-up.
 			a := ask(context.WithoutCancel(ctx), hosts[node], setup.Question{Witness: &r})

@@ -79,7 +79,9 @@ func known(st cluster.Status, name string) string {
 
 // explain prints the reason for a failure.
 func (c *command) explain(answer wire.Answer) {
-	if answer.Problem != "" && answer.Result != cluster.Success {
+	if answer.Declined {
+		fmt.Fprintln(c.stderr, answer.Problem)
+	} else if answer.Problem != "" && answer.Result != cluster.Success {
 		c.hint("%s", answer.Problem)
 	}
 }

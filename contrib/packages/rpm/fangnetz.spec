@@ -63,6 +63,8 @@ fi
 exit 0
 
 %postun
+# Releases before 0.6 have no start guard.
+if cmand --version 2>/dev/null | grep -q 'version 0\.[1-5]\.'; then rm -f /etc/libvirt/hooks/qemu.d/fangnetz; fi
 if [ "$1" = 0 ] && [ -e /etc/selinux/config ] && command -v semodule >/dev/null; then
 	semodule -X 200 -r fangnetz
 fi

@@ -21,7 +21,7 @@ func directPath(ctx context.Context, h *host, out *notes) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, svc := range readiness.VMsOf(h.Conf, h.Node.ID) {
-		vm, allowed := svc.VM, readiness.AllowedNodes(h.Conf, svc.Domain)
+		vm, allowed := svc.VM, h.Conf.AllowedNodes(svc.Domain)
 		if !vm.Memory.Direct || len(allowed) < 2 {
 			continue
 		}

@@ -44,7 +44,7 @@ func volumeGroups(ctx context.Context, h *host, out *notes) error {
 		case !shared && g.SystemID == "":
 			// Identify the group by both UUID and disk, because cloned hosts have separate local groups with
 			// the same UUID.
-			if id := h.survey.DeviceID(ctx, g.Device); id != "" && !strings.Contains(id, "QEMU") {
+			if id := string(h.survey.DeviceID(ctx, g.Device)); id != "" && !strings.Contains(id, "QEMU") {
 				out.fact("volume group", g.GroupUUID+" on "+id, g.Group)
 			}
 		}

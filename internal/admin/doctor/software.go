@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -18,7 +17,7 @@ func missingSoftware(ctx context.Context, h *host, out *notes, doc *conf.Documen
 	}
 	tree := resource.Reader{Agents: agents, Release: cluster.Release318, Strict: true}.Read(doc.Root())
 	for _, svc := range h.Conf.Services {
-		if !slices.Contains(readiness.AllowedNodes(h.Conf, svc.Domain), h.Node.ID) {
+		if !slices.Contains(h.Conf.AllowedNodes(svc.Domain), h.Node.ID) {
 			continue
 		}
 		for _, m := range tree.Missing(h.Root, svc.FullName()) {

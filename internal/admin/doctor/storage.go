@@ -6,21 +6,31 @@ import (
 	"maps"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // iscsi reports iSCSI sessions that have failed, are missing, or would not survive a reboot (iscsiadm(8)).
 func iscsi(_ context.Context, h *host, out *notes) error {
 	logged := map[string]bool{}
-	for _, dir := range h.glob("/sys/class/iscsi_session/session*") {
+	isPath := func(disk string) bool { return blockdev.At(h.Root+disk).Multipath() != "" }
+	sessions := h.glob("/sys/class/iscsi_session/session*")
+	for _, dir := range sessions {
 		target, state := h.read(dir, "targetname"), h.read(dir, "state")
 		logged[target] = true
 		out.fact("iscsi", target, "")
-		if state != "LOGGED_IN" {
+		works := func(other string) bool {
+			return h.read(other, "targetname") == target && h.read(other, "state") == "LOGGED_IN"
+		}
+		switch inMultipath := slices.ContainsFunc(h.glob(dir+"/device/target*/*/block/*"), isPath); {
+		case works(dir):
+		case inMultipath || slices.ContainsFunc(sessions, works):
+			out.warn("iscsiadm -m session -P 1", "an iSCSI session with %s has failed (%s), so its disks have lost a path", target, state)
+		default:
 			out.fault("iscsiadm -m session -P 1; iscsiadm -m node -T "+target+" --login", "the iSCSI session with %s has failed (%s), so I/O to its disks hangs", target, state)
 		}
 	}
@@ -41,10 +51,6 @@ func iscsi(_ context.Context, h *host, out *notes) error {
 	return nil
 }
 
-// pathState matches one path in the dmsetup status of a multipath map: its device number, and A for active or
-// F for failed.
-var pathState = regexp.MustCompile(` (\d+:\d+) ([AF])\b`)
-
 // multipath reports failed paths to disks, and disks with several paths that are in no multipath map.
 func multipath(ctx context.Context, h *host, out *notes) error {
 	loose := map[string][]string{} // disks that are in no map, by WWID
@@ -60,35 +66,37 @@ func multipath(ctx context.Context, h *host, out *notes) error {
 			out.warn("apt-get install multipath-tools || dnf install device-mapper-multipath; multipath -v2", "%s are paths to the same disk, but multipath does not manage them, so a failed path does not fail over", strings.Join(paths, " and "))
 		}
 	}
-	isMap := func(dir string) bool { return strings.HasPrefix(h.read(dir, "dm/uuid"), "mpath-") }
-	if !slices.ContainsFunc(h.glob("/sys/block/dm-*"), isMap) {
-		return nil
-	}
-	text, err := h.Run(ctx, "dmsetup", "status", "--target", "multipath")
+	all, err := storage.Multipaths(ctx, h.Root, h.Run)
 	if errors.Is(err, exec.ErrNotFound) {
 		return errors.New("dmsetup is not installed")
 	}
 	if err != nil {
 		return err
 	}
-	for line := range strings.Lines(text) {
-		name, _, _ := strings.Cut(line, ":")
-		paths := pathState.FindAllStringSubmatch(strings.TrimRight(line, "\n"), -1)
-		failed := 0
-		for _, p := range paths {
-			if p[2] == "F" {
-				failed++
-			}
-		}
-		switch {
-		case len(paths) == 0: // the line is not in a known multipath status format
-		case failed == len(paths):
-			out.fault("multipath -ll "+name, "all paths to the disk %s have failed", name)
-		case failed > 0:
-			out.warn("multipath -ll "+name, "%d of %d paths to the disk %s have failed", failed, len(paths), name)
-		case len(paths) == 1:
-			out.warn("multipath -ll "+name, "there is only one path to the disk %s", name)
+	for _, m := range all {
+		switch command := "multipath -ll " + m.Name; {
+		case m.Working == 0:
+			out.fault(command, "all paths to the disk %s have failed", m.Name)
+		case m.Working < m.Paths:
+			out.warn(command, "%s", m)
+		case m.Paths == 1:
+			out.warn(command, "there is only one path to the disk %s", m.Name)
 		}
 	}
+	singlePaths(h, out)
 	return nil
+}
+
+// singlePaths reports the devices in cluster.conf that bypass multipath. The readiness check covers the disks of VMs.
+func singlePaths(h *host, out *notes) {
+	uses := conf.StorageUsesOf([]byte(h.read(h.File)))
+	names := slices.Concat(uses.Devices, uses.Reserved)
+	if h.Conf.QuorumDisk != nil {
+		names = append(names, h.Conf.QuorumDisk.Device)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if multipath := blockdev.Named(h.Root, name).Multipath(); multipath != "" {
+			out.warn("multipath -ll", "%s", storage.SinglePath(name, multipath))
+		}
+	}
 }

@@ -29,7 +29,7 @@ func readVMs(ctx context.Context, h Host) []vm {
 			text, _ = h.Run(ctx, "virsh", "-c", conf.DefaultURI, "dumpxml", "--inactive", svc.Name)
 		}
 		domain, _ := domxml.Parse(text)
-		all = append(all, vm{svc, domain, len(readiness.AllowedNodes(h.Conf, svc.Domain)) == 1})
+		all = append(all, vm{svc, domain, len(h.Conf.AllowedNodes(svc.Domain)) == 1})
 	}
 	return all
 }
@@ -38,8 +38,8 @@ func readVMs(ctx context.Context, h Host) []vm {
 func disks(ctx context.Context, h *host, out *notes) error {
 	for _, m := range h.vms() {
 		for _, d := range m.domain.Disks {
-			if id := h.survey.DeviceID(ctx, d.Path()); id != "" && d.Writable() {
-				out.fact("disk", d.Path(), id)
+			if id := h.survey.DeviceID(ctx, d.Path()); id != "" && d.Writable() && !m.alone {
+				out.fact("disk", d.Path(), string(id))
 			}
 		}
 	}

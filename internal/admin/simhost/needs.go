@@ -23,8 +23,11 @@ var needs = map[string]cluster.Problem{
 	"uplink":     {Need: cluster.Need{Kind: cluster.NeedUplink, Name: "br0"}, Severity: cluster.Failing, Text: "the uplink has no carrier"},
 }
 
+// needUnlock is no problem in itself. Without it, the host keeps a VM's locks while "io" is broken, as on shared LVM.
+const needUnlock = "unlock"
+
 // NeedNames lists the host resources that SetNeed can break.
-func NeedNames() []string { return slices.Sorted(maps.Keys(needs)) }
+func NeedNames() []string { return append(slices.Sorted(maps.Keys(needs)), needUnlock) }
 
 // SetNeed marks a host resource (see NeedNames) as broken or repaired for the given VMs on this host. It
 // ignores services that are not VMs.
@@ -49,11 +52,12 @@ func (h *Host) Health() (report cluster.NodeHealth) {
 		return report
 	}
 	for _, need := range NeedNames() {
-		if p := needs[need]; len(h.broken[need]) > 0 {
+		if p, reported := needs[need]; reported && len(h.broken[need]) > 0 {
 			p.Services = slices.Sorted(slices.Values(h.broken[need]))
 			report.Problems = append(report.Problems, p)
 		}
 	}
+	report.Locked = slices.DeleteFunc(slices.Sorted(slices.Values(h.broken["io"])), func(name string) bool { return !h.Broken(name, needUnlock) })
 	return report
 }
 

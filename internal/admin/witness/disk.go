@@ -15,14 +15,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/sys/wait"
 )
 
 const (
 	size  = 1 << 20 // of a witness file, and the least size of a device
-	block = 64 << 10
+	block = overwrite.Block
 
 	// The probe is one block behind those of the quorum disk.
 	probeOffset = size / 2
@@ -36,26 +38,9 @@ const (
 	rhcsInterval = 5 * time.Second
 )
 
-// direct opens a path for direct I/O, and calls use with an aligned buffer of one block.
-func direct(path string, flags int, use func(f *os.File, buffer []byte) error) error {
-	f, err := os.OpenFile(path, flags|unix.O_DIRECT|unix.O_DSYNC, 0o600)
-	if errors.Is(err, unix.EINVAL) {
-		return fmt.Errorf("the file system of %s does not support direct I/O", filepath.Dir(path))
-	} else if err != nil {
-		return err
-	}
-	defer f.Close()
-	buffer, err := unix.Mmap(-1, 0, block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_SHARED)
-	if err != nil {
-		return err
-	}
-	defer unix.Munmap(buffer)
-	return use(f, buffer)
-}
-
 // checkBlank returns an error unless both ends of a device are zero. It ignores the probe of an interrupted command.
 func checkBlank(path string) error {
-	return direct(path, os.O_RDONLY, func(f *os.File, buffer []byte) error {
+	return overwrite.Direct(path, os.O_RDONLY, func(f *os.File, buffer []byte) error {
 		length, err := f.Seek(0, io.SeekEnd)
 		if err != nil || length < size {
 			return cmp.Or(err, fmt.Errorf("%s has %d bytes; a witness needs 1 MiB", path, length))
@@ -101,37 +86,21 @@ func checkIdle(ctx context.Context, path string, before qdisk.Contents) error {
 	return nil
 }
 
-// errDiffers means that a host does not read what its peer has written.
-var errDiffers = errors.New("it does not see what the other host has written there")
-
 // exchange reads and writes the probe. Only the first write, which expects nothing, creates the scratch file.
 func exchange(r Request) error {
-	path, flags := cmp.Or(r.Scratch, r.Path), os.O_RDWR
+	probe, flags := overwrite.Probe{Path: cmp.Or(r.Scratch, r.Path), Offset: probeOffset}, 0
 	if r.Scratch != "" && r.Expect == "" {
-		flags |= os.O_CREATE | os.O_EXCL
+		flags = os.O_CREATE | os.O_EXCL
 	}
-	refresh(path)
-	err := direct(path, flags, func(f *os.File, buffer []byte) error {
-		if r.Expect != "" {
-			if _, err := f.ReadAt(buffer, probeOffset); err != nil && err != io.EOF {
-				return err
-			}
-			if !bytes.HasPrefix(buffer, []byte(probePrefix+r.Expect)) {
-				return errDiffers
-			}
+	refresh(probe.Path)
+	if r.Expect != "" {
+		if err := probe.Expect(probePrefix + r.Expect); errors.Is(err, fs.ErrNotExist) {
+			return overwrite.ErrDiffers
+		} else if err != nil || r.Write == "" {
+			return err
 		}
-		if r.Write == "" {
-			return nil
-		}
-		clear(buffer)
-		copy(buffer, probePrefix+r.Write)
-		_, err := f.WriteAt(buffer, probeOffset)
-		return err
-	})
-	if r.Expect != "" && errors.Is(err, fs.ErrNotExist) {
-		return errDiffers
 	}
-	return err
+	return probe.Write([]byte(probePrefix+r.Write), flags)
 }
 
 // tidy removes the scratch file, or clears the probe.
@@ -142,7 +111,7 @@ func tidy(r Request) error {
 		}
 		return os.Remove(r.Scratch)
 	}
-	return direct(r.Path, os.O_RDWR, func(f *os.File, buffer []byte) error {
+	return overwrite.Direct(r.Path, os.O_RDWR, func(f *os.File, buffer []byte) error {
 		if _, err := f.ReadAt(buffer, probeOffset); err != nil || !bytes.HasPrefix(buffer, []byte(probePrefix)) {
 			return err
 		}
@@ -191,7 +160,7 @@ func (h Host) create(ctx context.Context, r Request) error {
 
 // zero fills the size of a witness with zeros. The header goes last, so that an interrupted call can be repeated.
 func zero(path string, flags int) error {
-	return direct(path, os.O_WRONLY|flags, func(f *os.File, buffer []byte) error {
+	return overwrite.Direct(path, os.O_WRONLY|flags, func(f *os.File, buffer []byte) error {
 		for at := int64(size - block); at >= 0; at -= block {
 			if _, err := f.WriteAt(buffer, at); err != nil {
 				return err
@@ -215,7 +184,7 @@ func verify(r Request) error {
 	refresh(r.Path)
 	contents, err := read(r.Path)
 	if err == nil && !r.Owner.owns(contents.Header.Label) {
-		err = errDiffers
+		err = overwrite.ErrDiffers
 	}
 	return err
 }
@@ -241,7 +210,7 @@ func remove(ctx context.Context, r Request) error {
 			return err
 		}
 	}
-	if numberOf(r.Path) != "" {
+	if blockdev.Number(r.Path) != "" {
 		return zero(r.Path, 0)
 	}
 	return os.Remove(r.Path)

@@ -8,8 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/qdisk"
-	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/mounts"
 )
 
@@ -53,7 +54,7 @@ func (h Host) survey() (list []Candidate, err error) {
 				continue
 			}
 		}
-		for image := range images {
+		for _, image := range images {
 			c.HasImages = c.HasImages || within(image, m.Point)
 		}
 		list = append(list, c)
@@ -61,19 +62,14 @@ func (h Host) survey() (list []Candidate, err error) {
 	return list, err
 }
 
-// images maps the disk paths of the VMs that libvirt has defined to the names of those VMs.
-func (h Host) images() map[string]string {
-	all := map[string]string{}
-	files, _ := filepath.Glob(h.Root + "/etc/libvirt/qemu/*.xml")
-	for _, file := range files {
-		domain, _ := domxml.Parse(h.read(strings.TrimPrefix(file, h.Root))) // an invalid definition has no disks
-		for _, disk := range domain.Images() {
-			if path := disk.Source.File + disk.Source.Dev; path != "" {
-				all[path] = domain.Name
-			}
+// images returns the disks of the VMs that libvirt has defined.
+func (h Host) images() (paths []string) {
+	for _, vm := range diskuse.Defined(h.Root, nil) {
+		for _, image := range vm.Images {
+			paths = append(paths, image.Names...)
 		}
 	}
-	return all
+	return paths
 }
 
 // read returns the trimmed text of a system file, or "" if it cannot be read.
@@ -83,7 +79,7 @@ func (h Host) read(file string) string {
 }
 
 // checkMount returns an error if a file on the mount cannot be a witness. It adds the lesser problems to the place.
-func (h Host) checkMount(m mounts.Mount, uses Uses, p *Place) error {
+func (h Host) checkMount(m mounts.Mount, uses conf.StorageUses, p *Place) error {
 	server := serverOf(m)
 	managed := slices.ContainsFunc(uses.Mounts, func(point string) bool { return within(m.Point, filepath.Clean(point)) })
 	switch {
@@ -95,7 +91,7 @@ func (h Host) checkMount(m mounts.Mount, uses Uses, p *Place) error {
 		return fmt.Errorf("a witness in %s %s; use a LUN or NFSv4", m.Point, qdisk.BlockingProblem)
 	case managed:
 		return fmt.Errorf("the cluster mounts %s for a service, which needs quorum", m.Point)
-	case uses.hasAddress(server):
+	case uses.HasAddress(server):
 		return fmt.Errorf("a service of the cluster exports %s from %s, which needs quorum", m.Point, server)
 	case m.Has("ro"):
 		return fmt.Errorf("%s is mounted read-only", m.Point)

@@ -16,7 +16,7 @@ import (
 // Pair is the two hosts that get a witness.
 type Pair struct {
 	Owner Owner // it has exactly two nodes
-	Uses  Uses
+	Uses  conf.StorageUses
 	// Ask executes a request on a node.
 	Ask func(ctx context.Context, node string, r Request) Reply
 }

@@ -10,7 +10,10 @@ import (
 	"regexp"
 	"strings"
 
+	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/host/startguard"
+	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/sys/mounts"
 )
 
@@ -37,7 +40,7 @@ func (h Host) inspect(ctx context.Context, r Request) (p Place, err error) {
 	if info, err := os.Stat(p.Path); err == nil && info.IsDir() {
 		p.Path = filepath.Join(p.Path, r.Owner.fileName())
 	}
-	if numberOf(p.Path) != "" {
+	if blockdev.Number(p.Path) != "" {
 		p.Device = true
 		return p, h.inspectDevice(ctx, r, &p)
 	}
@@ -45,7 +48,7 @@ func (h Host) inspect(ctx context.Context, r Request) (p Place, err error) {
 }
 
 func (h Host) inspectDevice(ctx context.Context, r Request, p *Place) (err error) {
-	if err := h.checkStack(ctx, p.Path, numberOf(p.Path), r.Uses); err != nil {
+	if err := h.checkStack(ctx, p.Path, blockdev.Number(p.Path), r.Uses); err != nil {
 		return err
 	}
 	if unstableName.MatchString(p.Path) {
@@ -54,10 +57,15 @@ func (h Host) inspectDevice(ctx context.Context, r Request, p *Place) (err error
 	if p.Exists, err = isIdleWitness(ctx, p.Path, r.Owner); err != nil {
 		return err
 	}
-	if err := h.checkUnused(p.Path); err != nil || p.Exists {
+	if err := h.users(r).CheckUnused(p.Path); err != nil || p.Exists {
 		return err
 	}
-	return checkBlank(p.Path)
+	return checkBlank(p.Path) // stricter than the test of the content in Users.Check, because the probe is not undone
+}
+
+// users includes the managed VMs that no libvirt has defined, if the start guard lists them.
+func (h Host) users(r Request) overwrite.Users {
+	return overwrite.Users{Root: h.Root, VMs: startguard.Guard{StateDir: h.Root + "/var/lib/cmand"}.Managed(), Services: r.Uses}
 }
 
 func (h Host) inspectFile(ctx context.Context, r Request, p *Place) error {
@@ -83,7 +91,7 @@ func (h Host) inspectFile(ctx context.Context, r Request, p *Place) error {
 	info, err := os.Lstat(p.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil
+		return h.users(r).Check(ctx, p.Path)
 	case err != nil:
 		return err
 	case info.Mode().IsRegular():

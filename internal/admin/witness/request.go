@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -34,7 +35,7 @@ type Request struct {
 	Op    Op
 	Path  string
 	Owner Owner
-	Uses  Uses
+	Uses  conf.StorageUses
 
 	// Scratch is a temporary file that holds the probe. If it is empty, the probe is a spare block of Path.
 	Scratch       string

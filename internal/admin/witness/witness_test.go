@@ -15,6 +15,7 @@ import (
 
 	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/testing/prereq"
 )
 
@@ -108,7 +109,7 @@ func TestMounts(t *testing.T) {
 	kind := func(name string) func(*rig) { return func(r *rig) { r.mount("n2", "0:50", name, "rw") } }
 	uses := func(rm string) func(*rig) {
 		return func(r *rig) {
-			r.Uses = UsesOf([]byte("<cluster><rm>" + strings.ReplaceAll(rm, "SHARE", r.share) + "</rm></cluster>"))
+			r.Uses = conf.StorageUsesOf([]byte("<cluster><rm>" + strings.ReplaceAll(rm, "SHARE", r.share) + "</rm></cluster>"))
 		}
 	}
 	for name, tc := range map[string]struct {
@@ -335,11 +336,11 @@ func TestDevices(t *testing.T) {
 	// In the sysfs of n2, the two devices are partitions of one LUN.
 	os.WriteFile(image+"2", make([]byte, size), 0o600)
 	other := loop(t, image+"2")
-	r.device(numberOf(device), "sdb/sdb1")
-	r.device(numberOf(other), "sdb/sdb2")
-	r.Uses = UsesOf([]byte(`<cluster><fencedevice name="s" agent="fence_scsi" devices="/dev/none, ` + other + `"/></cluster>`))
+	r.device(blockdev.Number(device), "sdb/sdb1")
+	r.device(blockdev.Number(other), "sdb/sdb2")
+	r.Uses = conf.StorageUsesOf([]byte(`<cluster><fencedevice name="s" agent="fence_scsi" devices="/dev/none, ` + other + `"/></cluster>`))
 	r.want(device, "refused", "is unfenced")
-	r.Uses = Uses{}
+	r.Uses = conf.StorageUses{}
 
 	r.redirect = func(node, path string) string {
 		if node == "n2" && path == device {

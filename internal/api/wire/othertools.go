@@ -60,6 +60,7 @@ type ManualStart struct {
 	Objection string   `json:"objection,omitempty"` // why the domain must not start anywhere
 	Rivals    []string `json:"rivals,omitempty"`    // other services that have one of its disks
 	Incoming  bool     `json:"incoming,omitempty"`  // libvirt has announced a migration of the domain
+	Borrows   bool     `json:"borrows,omitempty"`   // the objection does not apply while all rivals are disabled
 }
 
 // Hold takes a hold that lasts as long as the calling process.

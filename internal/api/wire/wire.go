@@ -111,6 +111,8 @@ type Answer struct {
 	// Problem gives details about Result, if there are any.
 	Problem string          `json:"problem,omitempty"`
 	DryRun  *cluster.DryRun `json:"trial,omitempty"` // set only for a dry run
+	// Declined is set if a guard has refused the request before it changed anything. clusvcadm then always prints Problem.
+	Declined bool `json:"declined,omitempty"`
 }
 
 // Code classifies a [Refusal].

@@ -33,7 +33,7 @@ func startGuard(p paths) *startguard.Guard {
 		Command: []string{program, "--socket", p.socket, "--run-dir", p.runDir, "--state-dir", p.stateDir}}
 }
 
-// guardCommand is `cmand guard`. Neither subcommand needs the daemon.
+// guardCommand is `cmand guard`. No subcommand needs the daemon.
 func guardCommand(p *paths, stdout io.Writer) *cli.Command {
 	usage := usageError{errors.New("usage: cmand guard allow VM")}
 	onUsageError := func(_ *cli.Context, err error, _ bool) error { return usageError{err} }
@@ -53,16 +53,23 @@ func guardCommand(p *paths, stdout io.Writer) *cli.Command {
 		},
 	}
 	hook := &cli.Command{
-		Name: "hook", Hidden: true, HideHelpCommand: true, Flags: []cli.Flag{&cli.BoolFlag{Name: "incoming"}},
+		Name: "hook", Hidden: true, HideHelpCommand: true, Flags: []cli.Flag{&cli.BoolFlag{Name: "incoming"}}, OnUsageError: onUsageError,
 		Action: func(c *cli.Context) error {
 			definition, _ := io.ReadAll(os.Stdin) // the name alone identifies a domain that cannot be read
 			return admitStart(c.Context, *p, c.Args().First(), string(definition), c.Bool("incoming"))
 		},
 	}
+	arrival := &cli.Command{
+		Name: "arrival", Hidden: true, HideHelpCommand: true, OnUsageError: onUsageError,
+		Action: func(c *cli.Context) error {
+			definition, _ := io.ReadAll(os.Stdin) // a domain that cannot be read has no devices to compare
+			return startGuard(*p).CheckArrival(c.Args().First(), string(definition))
+		},
+	}
 	return &cli.Command{
 		Name: "guard", Usage: "override the start guard in an emergency", HideHelpCommand: true,
 		Description: "Example:\n  cmand guard allow vm:web",
-		Subcommands: []*cli.Command{allow, hook}, OnUsageError: onUsageError, Action: func(*cli.Context) error { return usage },
+		Subcommands: []*cli.Command{allow, hook, arrival}, OnUsageError: onUsageError, Action: func(*cli.Context) error { return usage },
 	}
 }
 
@@ -88,7 +95,7 @@ func admitStart(ctx context.Context, p paths, name, definition string, incoming 
 	}
 	ctx, cancel := context.WithTimeout(ctx, guardTime)
 	defer cancel()
-	a, err := wire.New(p.socket).ManualStart(ctx, wire.ManualStart{Service: start.Service, Objection: start.Objection, Rivals: start.Rivals, Incoming: incoming})
+	a, err := wire.New(p.socket).ManualStart(ctx, wire.ManualStart{Service: start.Service, Objection: start.Objection, Rivals: start.Rivals, Borrows: start.Borrows, Incoming: incoming})
 	why := cmp.Or(a.Problem, a.Result.String())
 	switch {
 	case wire.Absent(err):

@@ -50,7 +50,7 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 	})
 	restore.Flags = []cli.Flag{
 		&cli.BoolFlag{Name: "forget-disks", Usage: "use the disks in the definition, even if the VM last ran on others"},
-		&cli.BoolFlag{Name: "moved-disks", Usage: "accept local files in the place of disks that were on shared storage"},
+		&cli.BoolFlag{Name: "moved-disks", Usage: "accept replaced devices, and local files in the place of shared disks"},
 	}
 	return &cli.Command{
 		Name: "record", Usage: "list, show and restore the stored generations of a VM", HideHelpCommand: true,
@@ -110,6 +110,9 @@ func recordContent(r vmrecord.Record) string {
 	for _, d := range r.Disks {
 		if kind := r.Storage[d.Source].Kind; kind != "" {
 			parts = append(parts, d.Target+":"+string(kind))
+		}
+		if id := r.Storage[d.Source].Device; id != "" {
+			parts = append(parts, d.Target+"@"+strings.Join(strings.Fields(string(id)), "_"))
 		}
 	}
 	for _, d := range r.Disks {

@@ -98,6 +98,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	n.host.BeforePowerOff(n.daemon.CheckStorage)
 	n.host.OnPowerOff(n.daemon.ReportPowerOff)
 	n.host.BeforeMigration(n.daemon.CheckMigration)
+	n.host.BeforeDeviceCopy(n.daemon.ProveTarget)
 	n.host.DuringMigration(n.daemon.RecheckMigration)
 	n.host.BeforeIsolatedStart(n.daemon.CheckRivals)
 	return n, nil
@@ -225,6 +226,10 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o.Self.AlignHeartbeats = true
 	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
 	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir
+	o.KeptLocks = n.host.KeptLocks
+	o.Multipaths = func(ctx context.Context) ([]storage.Multipath, error) {
+		return storage.Multipaths(ctx, "", storage.Local().System.Run)
+	}
 	o.ReadHookLog = rebooter(p).ReadLog
 	o.OpenDisplay, o.DialPeer = n.host.OpenDisplay, (&hypervisor.Peers{Host: n.host, Socket: p.socket}).Dial
 	if n.watchdog != nil {

@@ -36,7 +36,12 @@ func (x *Executor) diskStep(ctx context.Context, a local.DiskStep) (result local
 	case cluster.DiskCopying:
 		result.Err = x.Hypervisor.CopyDisk(ctx, name, a.Move, func(percent int) { x.DiskProgress(a.Service, percent) })
 	case cluster.DiskSwitching:
-		result.Err = x.Hypervisor.SwitchDisk(ctx, name, a.Move)
+		if x.moves != nil {
+			result.Err = x.moves.checkSwitch(ctx, a.Service, a.Move)
+		}
+		if result.Err == nil {
+			result.Err = x.Hypervisor.SwitchDisk(ctx, name, a.Move)
+		}
 	default:
 		result.DiskMoveEnd, result.Err = x.Hypervisor.EndDiskMove(ctx, name, a.Move, x.durableImage(a))
 	}

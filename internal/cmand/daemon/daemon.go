@@ -214,6 +214,9 @@ type Options struct {
 	StartGuard *startguard.Guard
 	// LibvirtStatus is the directory in which libvirt describes its running domains. It may be empty.
 	LibvirtStatus string
+	// KeptLocks is hypervisor.Host.KeptLocks, and Multipaths is storage.Multipaths. Both may be nil.
+	KeptLocks  func(ctx context.Context, vm string) error
+	Multipaths func(context.Context) ([]storage.Multipath, error)
 	// Rebooter runs the upgrade hooks and reboots this host. If it is nil, a rolling reboot stops at this node.
 	Rebooter Rebooter
 	// ReadHookLog returns the end of the output of the upgrade hooks. It may be nil.
@@ -313,15 +316,16 @@ func New(o Options, config string) *Daemon {
 	d.releaser = releaser{link: l, persister: o.Persister, daemon: d, turn: make(chan struct{}, 1)}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
-		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
+		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	use := newDiskTracker(o, self, d.executor.Records)
 	d.holder = holder{link: l, dir: filepath.Join(o.RunDir, "holds"), disks: o.DiskMover}
 	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use}
-	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, libvirt: o.Hypervisor, changes: make(chan struct{}, 1)}
+	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
 	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
+	d.executor.moves, d.executor.keptLocks, d.healthChecks.checkRecord = &d.diskMoves, o.KeptLocks, d.executor.checkRecord
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	if o.Sizer != nil {

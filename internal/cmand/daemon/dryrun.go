@@ -55,11 +55,29 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 		if p.rival = ""; request.Verb == cluster.Enable {
 			p.enabled, p.rival = request.Service, m.DiskRival(request.Service, h.diskRivals(ctx, p.conf, request.Service))
 		}
+		if why := h.declines(ctx, m, request); why != "" {
+			answers[i] = wire.Answer{Result: cluster.Failure, Problem: why, DryRun: &cluster.DryRun{Steps: []string{}, Problem: why, NotReady: true}}
+			if request.Verb == cluster.Relocate {
+				answers[i].Result = cluster.RunsOnOriginal
+			}
+			continue
+		}
 		result, owner, t := try(request)
 		t.Warnings = append(t.Warnings, p.warnings...)
 		answers[i] = wire.Answer{Result: result, Owner: owner, Problem: t.Problem, DryRun: &t}
 	}
 	return answers, nil
+}
+
+// declines predicts from this node's record why a request would end with rgmanager.Done.Declined, or returns "".
+func (h *healthChecks) declines(ctx context.Context, m *rgmanager.Manager, r rgmanager.Request) string {
+	svc := m.Conf().Service(r.Service)
+	now, _ := m.Ownership(r.Service)
+	restarts := now.Started && (r.Verb == cluster.Restart || r.Verb == cluster.Relocate)
+	if starts := restarts || now.Owner == 0 && r.Verb == cluster.Enable; !starts || svc == nil || svc.VM == nil {
+		return ""
+	}
+	return done(h.checkRecord(ctx, m.Conf(), svc, r.Verb == cluster.Restart && now.Owner == h.self)).Error
 }
 
 // addQuestions adds the checks that each member must run for an action. It adds none if the action starts

@@ -31,16 +31,18 @@ type Executor struct {
 	Reset        func(why string) // resets this host, and returns only if that fails; may be nil
 	Records      *vmrecord.Store
 	Cipher       vmrecord.Cipher
-	RecordStored func(service string)                    // called after a VM's record has been written to disk
-	Kept         func(svc *conf.Service) (string, int64) // a VM definition from release 0.2.0; see vmrecord.Keeper.Legacy
-	Progress     func(cluster.Migration)                 // called frequently during a migration
-	Log          func(text string, args ...any)          // logs routine messages
-	Warn         func(text string, args ...any)          // logs problems
-	Health       Health                                  // if nil, storage is not probed
-	DiskProgress func(service string, percent int)       // called frequently during the copy of a disk
-	guard        *startGuard                             // if nil, the disks of other VMs are not checked
-	meter        *meter                                  // if nil, node and VM sizes are not measured
-	vmLead       time.Duration                           // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
+	RecordStored func(service string)                       // called after a VM's record has been written to disk
+	Kept         func(svc *conf.Service) (string, int64)    // a VM definition from release 0.2.0; see vmrecord.Keeper.Legacy
+	Progress     func(cluster.Migration)                    // called frequently during a migration
+	Log          func(text string, args ...any)             // logs routine messages
+	Warn         func(text string, args ...any)             // logs problems
+	Health       Health                                     // if nil, storage is not probed
+	DiskProgress func(service string, percent int)          // called frequently during the copy of a disk
+	guard        *startGuard                                // if nil, the disks of other VMs are not checked
+	moves        *diskMoves                                 // if nil, the members are not asked before a disk move pauses its guest
+	keptLocks    func(ctx context.Context, vm string) error // may be nil
+	meter        *meter                                     // if nil, node and VM sizes are not measured
+	vmLead       time.Duration                              // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }
 
 // findTime limits one query of the hypervisor.
@@ -77,22 +79,10 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	case rgmanager.Start:
 		err := x.start(ctx, a, t)
 		ev := ended(err, a.Service, "start")
-		ev.Unstarted = errors.Is(err, cluster.ErrUnstarted)
+		ev.Unstarted, ev.Declined = errors.Is(err, cluster.ErrUnstarted), errors.As(err, new(declined))
 		return ev
 	case rgmanager.Stop:
-		svc := t.Conf.Service(a.Service)
-		if a.Guarded && svc != nil {
-			if err := x.guardStop(ctx, a, t.Conf, svc.Name); err != nil {
-				return rgmanager.Done{Error: err.Error(), Unstarted: true}
-			}
-		}
-		if a.Hard && !t.Isolated && svc != nil && svc.VM == nil {
-			x.awaitVMs(ctx, t.Conf)
-		}
-		err := x.stopFor(ctx, svc, a.Hard, t.Stop)
-		ev := ended(err, a.Service, "stop")
-		ev.Unstarted = a.Guarded && errors.Is(err, cluster.ErrUnstarted)
-		return ev
+		return x.executeStop(ctx, a, t)
 	case rgmanager.Resume:
 		x.resume(ctx, a, t)
 	case rgmanager.Migrate:
@@ -118,7 +108,7 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 		return a.Do()
 	case rgmanager.Evict:
 		if a.Reset && x.Reset != nil {
-			x.Reset("fault_fencing: this node cannot stop a service")
+			x.Reset("fault_fencing: this node can neither run nor stop a service")
 		}
 		if err := x.Fencer.Evict(ctx, a.Victim); err != nil {
 			x.Warn("cannot evict a node from the cluster", "node", a.Victim, "err", err)
@@ -127,6 +117,30 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 		return x.executeGuestTask(ctx, t)
 	}
 	return nil
+}
+
+func (x *Executor) executeStop(ctx context.Context, a rgmanager.Stop, t *local.Task) rgmanager.Done {
+	svc := t.Conf.Service(a.Service)
+	if a.Guarded && svc != nil {
+		if err := x.guardStop(ctx, a, t.Conf, svc.Name); err != nil {
+			return rgmanager.Done{Error: err.Error(), Unstarted: true}
+		}
+	}
+	if a.Restarts && svc != nil {
+		if err := x.checkRestart(ctx, t.Conf, svc, len(a.For) == 0); err != nil {
+			return rgmanager.Done{Error: "the VM keeps running, because it could not start again: " + err.Error(), Unstarted: true, Declined: true}
+		}
+	}
+	if a.Hard && !t.Isolated && svc != nil && svc.VM == nil {
+		x.awaitVMs(ctx, t.Conf)
+	}
+	err := x.stopFor(ctx, svc, a.Hard, t.Stop)
+	if err == nil && a.Releases && x.keptLocks != nil {
+		err = x.keptLocks(ctx, svc.Name)
+	}
+	ev := ended(err, a.Service, "stop")
+	ev.Unstarted = a.Guarded && errors.Is(err, cluster.ErrUnstarted)
+	return ev
 }
 
 // done converts the error of an operation to its result.

@@ -8,6 +8,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
 )
 
 // Health is the executor's view of the health monitors. Each method passes its findings to Core.SetHealth
@@ -57,6 +58,24 @@ func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, c *conf.Conf
 		return nil
 	}
 	return hangs
+}
+
+// checkRestart returns an error if a guard would refuse to start a VM on request, `here` or on another node.
+func (x *Executor) checkRestart(ctx context.Context, c *conf.Config, svc *conf.Service, here bool) error {
+	if x.guard != nil {
+		if err := x.guard.checkDisks(ctx, c, svc.FullName()); err != nil {
+			return err
+		}
+	}
+	return x.checkRecord(ctx, c, svc, here)
+}
+
+// checkRecord is vmrecord.Keeper.CheckRestart with a timeout, after which nothing is refused.
+func (x *Executor) checkRecord(ctx context.Context, c *conf.Config, svc *conf.Service, here bool) error {
+	ctx, cancel := context.WithTimeout(ctx, refreshTime)
+	defer cancel()
+	refusal, _ := wait.Call(ctx, func(ctx context.Context) (error, error) { return x.keeper(c).CheckRestart(ctx, *svc, here), nil })
+	return refusal
 }
 
 // resume resumes a VM that an I/O error has paused.

@@ -27,6 +27,8 @@ type healthChecks struct {
 	monitor *health.Monitor
 	// diskRivals returns the services that have a disk of a VM.
 	diskRivals func(ctx context.Context, c *conf.Config, service string) []string
+	// checkRecord is Executor.checkRecord.
+	checkRecord func(ctx context.Context, c *conf.Config, svc *conf.Service, here bool) error
 	// doubtRoutes schedules a test of the migration paths.
 	doubtRoutes func()
 	// awaitsHook holds true for each VM that lacked a disk at the last check of its migration's target, which a

@@ -95,11 +95,9 @@ func (h *holder) Hold(ctx context.Context, r wire.Hold, pid int) (wire.Answer, e
 func (h *holder) followHold(s storedHold) {
 	h.count.Add(1)
 	defer h.count.Add(-1)
-	ctx, cancel := context.WithDeadline(context.Background(), s.Until)
-	defer cancel()
-	if s.Process.AwaitExit(ctx); ctx.Err() == nil {
-		h.runOnLoop(ctx, func() []local.Effect { return h.core.EndHold(time.Now(), s.ID) })
-	}
+	ctx := context.Background()
+	s.Process.AwaitExit(ctx)
+	h.runOnLoop(ctx, func() []local.Effect { return h.core.EndHold(time.Now(), s.Hold) })
 	os.Remove(filepath.Join(h.dir, s.ID))
 }
 

@@ -113,7 +113,7 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	if errors.Is(err, errSilent) && caller.Err() == nil {
 		return wire.Answer{Result: cluster.TryAgain, Problem: err.Error()}, nil
 	}
-	return d.warnOfLastCopies(ctx, a, wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem}), err
+	return d.warnOfLastCopies(ctx, a, wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem, Declined: r.Declined}), err
 }
 
 // joinWait is how long after a membership change a request waits for the nodes that are joining.

@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/diskuse"
-	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -32,6 +32,7 @@ type startGuard struct {
 	hook    *startguard.Guard // may be nil
 	use     *diskuse.Tracker
 	libvirt Hypervisor
+	health  *health.Monitor
 	changes chan struct{} // signaled when a record or the configuration has changed
 }
 
@@ -40,27 +41,29 @@ func newDiskTracker(o Options, self cluster.NodeID, records *vmrecord.Store) *di
 		File: func(ctx context.Context, svc conf.Service) (vmrecord.XMLFile, error) {
 			return o.Hypervisor.DefinitionFile(ctx, svc)
 		},
-		MayRun: func(c *conf.Config, svc *conf.Service) bool {
-			return slices.Contains(readiness.AllowedNodes(c, svc.Domain), self)
-		},
 	}
 }
 
-// keepGuard installs or removes the hook as cluster.conf says, and passes overrides on to the history.
+// keepGuard installs or removes the hook as cluster.conf says, reports common disks, and passes overrides on to the history.
 func (g *startGuard) keepGuard(ctx context.Context) {
 	var failure string
 	var read time.Time
+	var vms []diskuse.VM
 	for due := true; ctx.Err() == nil; {
 		c, err := g.ActiveConfig(ctx)
 		if err != nil {
 			return
 		}
 		reread := time.Since(read) > rereadInterval
+		if due || reread {
+			vms = g.use.All(ctx, c, func(string) bool { return reread })
+			g.health.SetRivals(ctx, diskuse.AllRivals(vms))
+		}
 		switch {
 		case !c.StartGuard:
 			err = g.hook.Remove()
 		case due || reread || failure != "" || !g.hook.Installed():
-			err = g.hook.Install(g.use.All(ctx, c, func(string) bool { return reread }), func() error { _, err := g.libvirt.List(ctx); return err })
+			err = g.hook.Install(vms, func() error { _, err := g.libvirt.List(ctx); return err })
 		}
 		if reread {
 			read = time.Now()
@@ -103,7 +106,8 @@ func (g *startGuard) recordOverrides(ctx context.Context) {
 // ManualStart implements wire.ToolBackend. libvirt waits for the answer, so this must not call libvirt.
 func (g *startGuard) ManualStart(ctx context.Context, r wire.ManualStart) (wire.Answer, error) {
 	reply, err := g.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.ManualStart{ID: id, From: g.self, Service: r.Service, Objection: r.Objection, Rivals: r.Rivals, Incoming: r.Incoming}
+		return rgmanager.ManualStart{ID: id, From: g.self, Service: r.Service, Objection: r.Objection, Rivals: r.Rivals, Incoming: r.Incoming,
+			Borrows: r.Borrows && !g.mixedReleases()}
 	})
 	return wire.Answer{Result: reply.Result, Owner: reply.Owner, Problem: reply.Problem}, err
 }
@@ -124,4 +128,20 @@ func (g *startGuard) checkDisks(ctx context.Context, c *conf.Config, service str
 		return nil
 	}
 	return notStarted{errors.New(why)}
+}
+
+// noteDisks adds to the history where a start has departed from the disks in a VM's definition.
+func (g *startGuard) noteDisks(ctx context.Context, service string, r vmrecord.Record) {
+	note := func(what string, result cluster.Result, text string) {
+		entry := cluster.Entry{Service: service, What: what, From: g.self, To: g.self, Result: result, Reason: text}
+		g.runOnLoop(ctx, func() []local.Effect { return g.core.Multicast(time.Now(), rgmanager.Noted{Entry: entry}) })
+	}
+	for _, d := range r.Replaced() {
+		note("replace-disk", cluster.Warning, d.Difference())
+	}
+	for _, d := range r.Disks {
+		if d.Sliced != "" {
+			note("grow-disk", cluster.Success, "disk "+d.Target+" now uses all of "+d.Sliced+"; the slice of its move was removed")
+		}
+	}
 }

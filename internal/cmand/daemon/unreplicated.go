@@ -64,7 +64,6 @@ type answer struct {
 	Addresses cluster.VMAddresses  `json:",omitempty"` // answers unreplicated.Addresses
 	Running   bool                 `json:",omitempty"` // answers unreplicated.Persist
 	Move      *wire.DiskMoveAnswer `json:",omitempty"` // answers unreplicated.MoveDisk
-	Target    *cluster.DiskTarget  `json:",omitempty"` // answers unreplicated.DiskTarget
 	Problem   string               `json:",omitempty"` // why the request failed
 }
 

@@ -191,7 +191,7 @@ func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord
 	if refusal.Result != cluster.Success {
 		return refusal, nil
 	}
-	payload, err := s.executor.keeper(c).Restore(c.Service(req.Service), req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Storage: req.MovedDisks})
+	payload, err := s.executor.keeper(c).Restore(ctx, c.Service(req.Service), req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Storage: req.MovedDisks})
 	change, sealErr := s.executor.proposal(vmrecord.Change{Payload: payload, Modified: now(), Partial: true}, recipients)
 	if err = errors.Join(err, sealErr); err != nil {
 		return wire.Answer{Result: cluster.Failure, Problem: err.Error()}, nil

@@ -120,6 +120,9 @@ type notStarted struct{ error }
 
 func (notStarted) Is(target error) bool { return target == cluster.ErrUnstarted }
 
+// declined is the error for rgmanager.Done.Declined.
+type declined struct{ notStarted }
+
 // startVM restores a VM's state on this node from its record, and starts the VM.
 func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.Start, c *conf.Config) error {
 	switch r := a.Record; {
@@ -139,11 +142,18 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 	if err != nil {
 		return notStarted{fmt.Errorf("cannot start VM %q: %w", svc.Name, err)}
 	}
+	if err := record.CheckEdits(a.Service); err != nil && a.Enables {
+		return declined{notStarted{err}}
+	}
+	record = record.WithoutSlices()
 	if err = x.Hypervisor.StartFrom(ctx, svc, record); err != nil && ctx.Err() == nil {
 		if err := inTime(ctx, filesTime, func(context.Context) error { return x.keeper(c).StartFailed(svc, record) }); err != nil {
 			x.Warn("the failed start may leave a definition in libvirt", "service", a.Service, "err", err)
 		}
 		return record.ExplainStart(a.Service, err)
+	}
+	if err == nil && x.guard != nil {
+		x.guard.noteDisks(ctx, a.Service, record)
 	}
 	return err
 }

@@ -23,6 +23,8 @@ type Hold struct {
 type ProbeBusy struct {
 	On      cluster.NodeID
 	Service string
+	// AfterHold is set if the command of a hold has just ended.
+	AfterHold bool `json:",omitempty"`
 }
 
 // Node returns the node that runs the task.
@@ -72,14 +74,26 @@ func (c *Core) AddHold(now time.Time, h Hold) []Effect {
 	c.begin(now)
 	c.busy.holds = append(c.busy.holds, h)
 	c.announceBusy(h.Service)
+	c.reportHold(h.Service, rgmanager.HoldBegun)
 	return c.end()
 }
 
-// EndHold ends a hold, unless it has expired.
-func (c *Core) EndHold(now time.Time, id string) []Effect {
+// EndHold is called when the command of a hold has exited. It looks for a job that the command has left behind.
+func (c *Core) EndHold(now time.Time, h Hold) []Effect {
 	c.begin(now)
-	c.endHold(id)
+	if c.endHold(h.ID); !now.Before(h.Until) {
+		c.reportHold(h.Service, rgmanager.HoldExited)
+	}
+	if c.replica.Manager() != nil && c.Busy(h.Service) == "" {
+		c.start(c.task(ProbeBusy{On: c.local, Service: h.Service, AfterHold: true}, ""))
+	}
 	return c.end()
+}
+
+func (c *Core) reportHold(service string, step rgmanager.HoldStep) {
+	if m := c.replica.Manager(); m != nil && m.TracksDisks() {
+		c.multicast(rgmanager.HoldChanged{Node: c.local, Service: service, Step: step})
+	}
 }
 
 func (c *Core) endHold(id string) {
@@ -135,6 +149,7 @@ func (c *Core) followBusy() {
 			continue
 		}
 		c.endHold(h.ID)
+		c.reportHold(h.Service, rgmanager.HoldExpired)
 		if m != nil {
 			c.multicast(rgmanager.Noted{Entry: cluster.Entry{Service: h.Service, What: "hold", By: h.By, From: c.local, Result: cluster.Warning,
 				Reason: "the hold has reached its time limit; its command is still running"}})
@@ -148,7 +163,7 @@ func (c *Core) followBusy() {
 		c.disownDiskMove(name)
 		if c.Busy(name) == "" && !c.busy.probing[name] {
 			c.busy.probing[name] = true
-			c.start(c.task(ProbeBusy{c.local, name}, ""))
+			c.start(c.task(ProbeBusy{On: c.local, Service: name}, ""))
 		}
 	}
 }
@@ -157,6 +172,9 @@ func (c *Core) busyProbed(a ProbeBusy, ev rgmanager.Event) {
 	delete(c.busy.probing, a.Service)
 	if found, answered := ev.(rgmanager.BusyChanged); answered {
 		c.reportBusy(a.Service, found.Reason)
+		if a.AfterHold && found.Reason != "" && c.Busy(a.Service) == "" {
+			c.reportHold(a.Service, rgmanager.HoldOutlived)
+		}
 	}
 }
 

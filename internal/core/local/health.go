@@ -24,7 +24,7 @@ func (c *Core) syncHealth() {
 	}
 	report := c.health
 	if !m.ChecksServices() {
-		report = report.OfVMs()
+		report = report.Protocol13()
 	}
 	inFlight := c.healthSent.Equal(report) && c.now.Sub(c.healthSentAt) < healthResend
 	if outdated := !m.Health(c.local).Equal(report) || !c.healthSent.Equal(report); outdated && !inFlight {

@@ -44,7 +44,9 @@ type (
 		Service    string
 		Definition string
 		Record     StartRecord
-		Quiet      bool // part of an endless retry, so the daemon does not log it
+		// Enables tells the node to set Done.Declined instead of overruling an edit of the VM's disks.
+		Enables bool `json:",omitempty" since:"14"`
+		Quiet   bool // part of an endless retry, so the daemon does not log it
 	}
 
 	// Stop stops a service. It succeeds if the service is not running. Hard skips the graceful shutdown.
@@ -63,6 +65,10 @@ type (
 		IfHung bool `json:",omitempty"`
 		// Forced is set if an administrator has asked for the hard stop.
 		Forced bool `json:",omitempty"`
+		// Restarts tells the node to do nothing, and to set Done.Declined, if a guard would refuse the next start.
+		Restarts bool `json:",omitempty" since:"14"`
+		// Releases makes the stop fail if the node keeps a lock on the VM's disks.
+		Releases bool `json:",omitempty" since:"14"`
 		// For lists the nodes to which a guarded stop relocates a running VM. The node asks them to check
 		// themselves, and refuses the stop if none is fit for the VM.
 		For   cluster.NodeIDs `json:",omitempty"`
@@ -184,6 +190,8 @@ type (
 		From, To int
 		// Problem explains a failure. It is empty if Result needs no explanation.
 		Problem string
+		// Declined is set if a guard that RHCS lacks has refused the request, so that scripts get Problem too.
+		Declined bool `json:",omitempty" since:"14"`
 		// Errors holds the errors of individual members. It is set only in a reply to Proposed.
 		Errors map[cluster.NodeID]string
 	}

@@ -64,7 +64,9 @@ func (m *Manager) busyChanged(ev BusyChanged) {
 		for _, id := range s.Offers {
 			m.offerNode(s, id)
 		}
-		s.Offers = nil
+		if s.Offers = nil; s.Hold == HoldOutlived {
+			s.Hold = ""
+		}
 	}
 }
 

@@ -99,6 +99,8 @@ type (
 		// Unstarted is set if the operation failed before it had any effect, so the state of the service
 		// is unchanged.
 		Unstarted bool `json:",omitempty"`
+		// Declined is set with Unstarted if only the administrator can resolve the error.
+		Declined bool `json:",omitempty" since:"14"`
 		// Busy is set if the operation has not begun because the VM is busy, and says with what.
 		Busy string `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
@@ -431,7 +433,7 @@ var eventTypes = []Event{
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, OutageAccepted{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
-	BusyChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{},
+	BusyChanged{}, HoldChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

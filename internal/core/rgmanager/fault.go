@@ -129,7 +129,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 	case stopFailed:
 		r = fenceOwner
 	case s.State != cluster.Started || s.Impairment.Fault == cluster.FaultFull:
-	case m.storageHangs(s):
+	case m.trapped(s):
 		r = fenceOwner
 	case s.Impairment.Fault == cluster.FaultDead && m.ready().Has(on) && m.hostProblem(on) == "":
 		return restartGuest, on
@@ -145,13 +145,21 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 	if r == noRemedy || losesData || forbidden || !m.ready().Has(on) {
 		return noRemedy, 0
 	}
-	if target, ok := m.alternative(s, on, placement.Healthy); ok && m.otherAccounts(s, target) == "" {
+	if target, ok := m.alternative(s, on, placement.Healthy); ok && m.couldContinue(s, r, target) {
 		return r, target
 	}
 	if target, ok := m.doubtfulTarget(s); ok && r == moveAway {
 		return r, target
 	}
 	return noRemedy, 0
+}
+
+// couldContinue reports whether a service would run on a healthy node after a remedy.
+func (m *Manager) couldContinue(s *service, r remedy, target cluster.NodeID) bool {
+	if m.TracksDisks() && s.endsGuest(r) {
+		return m.startObstacle(s, target) == ""
+	}
+	return m.otherAccounts(s, target) == ""
 }
 
 // faultTimeout returns the fault_timeout of a service, or 0.
@@ -241,8 +249,8 @@ func (m *Manager) destroys(s *service) bool {
 	return s.Job.Forced || s.Job.Remedy && (s.Job.Kind == recovery || m.hasProblem(s, s.Job.Node, isStorageFault))
 }
 
-// stopRefused ends a job whose Stop did nothing, because the storage of the running VM hangs or no target of
-// its relocation is fit.
+// stopRefused ends a job whose Stop did nothing, because the storage of the running VM hangs, no target of
+// its relocation is fit, or the start that follows would be declined.
 func (m *Manager) stopRefused(s *service) {
 	m.transition(s, cluster.Started)
 	s.Owner = s.Job.Node
@@ -253,7 +261,12 @@ func (m *Manager) stopRefused(s *service) {
 		s.Backoff.Crashes-- // avoid counting this crash twice, because the next attempt counts it again
 	}
 	result, why := m.relocationRefusal(s, s.Job)
-	if why == "" || m.storageHangs(s) {
+	switch {
+	case s.Job.declined && s.Job.Kind == restart:
+		result = cluster.Failure
+	case s.Job.declined:
+		result = cluster.RunsOnOriginal
+	case why == "" || m.storageHangs(s):
 		result = cluster.TryAgain
 	}
 	m.finish(s, result)

@@ -35,6 +35,20 @@ func (m *Manager) fencesFor(s *service) bool {
 	return m.conf.FaultFencing && !s.removed && m.faultTimeout(s) > 0
 }
 
+// mustRelease reports whether the stop of a VM fails if its node keeps a lock. That lets fault_fencing or the
+// requester act. Otherwise the VM counts as stopped, so that its retries start it when the storage returns.
+func (m *Manager) mustRelease(s *service) bool {
+	j := s.Job
+	if !m.TracksDisks() || s.conf.VM == nil {
+		return false
+	}
+	if j.Request != nil || j.Kind == leave || !m.fencesFor(s) {
+		return j.Request != nil
+	}
+	_, elsewhere := m.alternative(s, j.Node, placement.Healthy)
+	return elsewhere && m.hasProblem(s, j.Node, isStorageFault) && m.fencingObstacle(j.Node) == ""
+}
+
 // worthStoppingAgain reports whether a node would be fenced for a failed stop whose cause may have ended.
 func (m *Manager) worthStoppingAgain(s *service) bool {
 	id := s.MayRun[0]
@@ -98,7 +112,7 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 		return m.names(busy) + " is joining, leaving or being fenced"
 	}
 	deviceProblem := "fault_fencing does not rely on it" // it may be on the storage that has stalled a VM
-	if m.cannotStopTree(id) && m.conf.HasWitness() && m.quorateAlone(m.ready().Without(id)) {
+	if m.TracksDisks() && m.conf.HasWitness() && m.quorateAlone(m.ready().Without(id)) {
 		deviceProblem = ""
 	}
 	if why := cmp.Or(m.quorumRisk(id, deviceProblem), m.fencingRisk(id)); why != "" {
@@ -119,7 +133,7 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 // returns "" if the service is no obstacle to fencing.
 func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 	limit := placement.Unshared
-	if m.storageHangs(s) {
+	if m.trapped(s) {
 		limit = placement.Healthy // the VM cannot migrate, so it must restart on a node without problems
 	}
 	switch {
@@ -131,10 +145,10 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 		return ""
 	case m.hasProblem(s, id, isUnshared) && limit == placement.Healthy:
 		return "has a disk that is not shared"
-	case m.storageHangs(s) && !s.guestFails() && m.mayStillWork(s) != "":
+	case m.trapped(s) && !s.guestFails() && m.mayStillWork(s) != "":
 		return m.mayStillWork(s) + " there, but cannot migrate while the probe of its storage hangs"
 	}
-	if _, ok := m.alternative(s, id, limit); !ok {
+	if target, ok := m.alternative(s, id, limit); !ok || m.trapped(s) && m.diskInUse(s, target) != "" {
 		return "has no other node that could run it"
 	}
 	return ""
@@ -145,7 +159,8 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 func (m *Manager) mayStillWork(s *service) string {
 	confirmed := func(p *cluster.Problem) bool {
 		same := func(q *cluster.Problem) bool { return q.Need.Object() == p.Need.Object() }
-		return isHungStorage(p) && slices.ContainsFunc(m.order, func(o *service) bool {
+		traps := isHungStorage(p) || isStorageFault(p) && m.keepsLocks(s)
+		return traps && slices.ContainsFunc(m.order, func(o *service) bool {
 			failed := o.guestFails() || o.State == cluster.Failed
 			return failed && o.MayRun.Has(s.Owner) && m.hasProblem(o, s.Owner, same)
 		})
@@ -196,7 +211,7 @@ func (m *Manager) cannotStopTree(id cluster.NodeID) bool {
 
 // worksOn reports whether a service works on a node, and must leave before that node is fenced.
 func (m *Manager) worksOn(s *service, id cluster.NodeID) bool {
-	return s.Owner == id && m.savedFromEviction(s, id) && !m.storageHangs(s) && s.Impairment.Fault != cluster.FaultDead
+	return s.Owner == id && m.savedFromEviction(s, id) && !m.trapped(s) && s.Impairment.Fault != cluster.FaultDead
 }
 
 // whySpared returns why a node that was condemned because of s should not be fenced after all, or "" if it
@@ -216,6 +231,8 @@ func (m *Manager) evict(id cluster.NodeID) {
 	c.Evicted = true
 	if s := m.Services[c.For]; m.keepsTrials(s) {
 		s.Trials.StopUnreliable, by = true, id
+	} else if m.TracksDisks() && m.conf.HasWitness() { // after an eviction, the victim could win the witness
+		by = id
 	}
 	why := "fault_fencing: the node can neither run nor stop " + c.For
 	m.note(0, "err", "evicting %s: %s", m.nodeName(id), why)

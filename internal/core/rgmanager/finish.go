@@ -116,8 +116,13 @@ func (m *Manager) abandon(s *service, r cluster.Result) {
 // replyNow answers a request that needs no job, and records it in the history. Despite the name, the result
 // may be a success. `why` optionally explains the result.
 func (m *Manager) replyNow(r *Request, result cluster.Result, owner cluster.NodeID, why string) {
-	m.do(Reply{On: r.From, ID: r.ID, Result: result, Owner: owner, Problem: why})
-	m.addHistory(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: owner, To: r.Target, Result: result, Reason: why})
+	m.replyWith(r, Reply{Result: result, Owner: owner, Problem: why})
+}
+
+func (m *Manager) replyWith(r *Request, reply Reply) {
+	reply.On, reply.ID = r.From, r.ID
+	m.do(reply)
+	m.addHistory(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: reply.Owner, To: r.Target, Result: reply.Result, Reason: reply.Problem})
 }
 
 // answer replies to the request of a service's job. It does nothing for an automatic job. The reply to a request
@@ -127,7 +132,7 @@ func (m *Manager) answer(s *service, result cluster.Result, owner cluster.NodeID
 	if r == nil {
 		return
 	}
-	reply := Reply{On: r.From, ID: r.ID, Result: result, Owner: owner}
+	reply := Reply{On: r.From, ID: r.ID, Result: result, Owner: owner, Declined: s.Job.declined}
 	if result != cluster.Success {
 		reply.Problem = cmp.Or(s.Job.Why.Summary(), m.objection(*r, s, result))
 	}

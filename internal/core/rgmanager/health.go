@@ -16,6 +16,7 @@ import (
 
 var (
 	whyStorageHangs   = reason.Define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")
+	whyLocksKept      = reason.Define("locks-kept", "{0} cannot release the lock of the VM's volume; repair its storage, or fence it")
 	whyReturnsWhenFit = reason.Define("returns-when-fit", "will move back when the node is ready for it: {0}")
 )
 
@@ -28,7 +29,7 @@ type HealthChanged struct {
 
 // Since returns the protocol version that the event needs.
 func (e HealthChanged) Since() int {
-	if len(e.Health.Services) > 0 {
+	if h := e.Health; len(h.Services)+len(h.Locked)+len(h.Rivals)+len(h.Degraded) > 0 {
 		return featureServices
 	}
 	return 0
@@ -95,7 +96,7 @@ func (m *Manager) fitness(s *service, id cluster.NodeID) placement.Fitness {
 }
 
 func (m *Manager) anyProblems() bool {
-	return m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
+	return m.anyNode(func(n *node) bool { return len(n.Health.Problems)+len(n.Health.Rivals) > 0 })
 }
 
 // The following predicates select classes of problems for Manager.hasProblem and Manager.problems.
@@ -139,7 +140,19 @@ func (m *Manager) problems(s *service, id cluster.NodeID, class func(*cluster.Pr
 // storageHangs reports whether the owner of a VM cannot stop or migrate it without blocking libvirtd.
 func (m *Manager) storageHangs(s *service) bool { return m.hasProblem(s, s.Owner, isHungStorage) }
 
+// keepsLocks reports whether the owner of a VM could stop it, but could not release its disks.
+func (m *Manager) keepsLocks(s *service) bool {
+	n := m.Nodes[s.Owner]
+	return n != nil && slices.Contains(n.Health.Locked, s.name)
+}
+
+// trapped reports whether a VM can run on another node only after its owner has been fenced.
+func (m *Manager) trapped(s *service) bool { return m.storageHangs(s) || m.keepsLocks(s) }
+
 func (m *Manager) whyHangs(s *service) reason.Reason {
+	if !m.storageHangs(s) {
+		return reason.New(whyLocksKept, m.nodeName(s.Owner))
+	}
 	return reason.New(whyStorageHangs, m.nodeName(s.Owner), m.problems(s, s.Owner, isHungStorage))
 }
 

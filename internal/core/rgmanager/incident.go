@@ -33,6 +33,8 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 		return &cluster.Incident{Kind: cluster.IncidentFailed, Cause: cmp.Or(m.lastFailure(s), "it may still be running on "+m.nodeName(s.LastOwner))}
 	case s.State == cluster.Started && s.Partial:
 		return &cluster.Incident{Kind: cluster.IncidentDegraded, Cause: m.degradedCause(s)}
+	case s.State == cluster.Started && s.holdProblem() != "":
+		return &cluster.Incident{Kind: cluster.IncidentDegraded, Cause: s.holdProblem()}
 	case s.State == cluster.Started || !m.shouldRun(s):
 		return nil
 	}
@@ -60,7 +62,10 @@ func (m *Manager) impairedCause(s *service) string {
 	if s.State == cluster.Started && m.hasProblem(s, s.Owner, harmsRunningVM) {
 		causes = append(causes, "on "+m.nodeName(s.Owner)+", "+m.problems(s, s.Owner, harmsRunningVM))
 	}
-	if m.storageHangs(s) && m.node(s.Owner).Spared != "" {
+	if m.keepsLocks(s) {
+		causes = append(causes, reason.New(whyLocksKept, m.nodeName(s.Owner)).String())
+	}
+	if m.trapped(s) && m.node(s.Owner).Spared != "" {
 		causes = append(causes, "the node is not fenced: "+m.node(s.Owner).Spared)
 	}
 	return strings.Join(causes, "; ")

@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
@@ -119,6 +120,8 @@ type job struct {
 
 	// postponed is set as the job ends, if it has found the VM busy.
 	postponed bool
+	// declined is set as the job ends, after Done.Declined.
+	declined bool
 }
 
 // starts reports whether the job's purpose is to start the service, after stopping it if necessary. It
@@ -235,7 +238,8 @@ func (m *Manager) startNow(s *service) {
 	j.Suspect = s.MayRun.Has(j.Node)
 	s.suspect(j.Node)
 	j.Phase = starting // the job keeps the start slot that it took in the phase finding
-	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry})
+	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry,
+		Enables: m.askedFor(s, enable, enableByDomain)})
 }
 
 // stopOn stops the service on node id as soon as a stop slot is free. Meanwhile the service is in state
@@ -275,7 +279,13 @@ func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
 	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
 	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j),
-		IfIdle: m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced})
+		IfIdle: m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced,
+		Restarts: mayBeRefused && m.askedFor(s, restart, relocate), Releases: m.mustRelease(s)})
+}
+
+// askedFor reports whether an administrator has requested the job of a VM, and it is of one of the kinds.
+func (m *Manager) askedFor(s *service, kinds ...kind) bool {
+	return m.TracksDisks() && s.conf.VM != nil && s.Job.Request != nil && slices.Contains(kinds, s.Job.Kind)
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s, %s on %d", j.Kind, j.Phase, j.Node) }

@@ -293,6 +293,8 @@ func (m *Manager) applyStored(ev Event) {
 // applyOtherTools is Manager.apply for the events of holds, disk moves and the start guard.
 func (m *Manager) applyOtherTools(ev Event) {
 	switch ev := ev.(type) {
+	case HoldChanged:
+		m.holdChanged(ev)
 	case BusyChanged:
 		m.busyChanged(ev)
 	case DiskMoved:

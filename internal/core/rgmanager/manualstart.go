@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
@@ -20,6 +21,8 @@ type ManualStart struct {
 	Rivals []string `json:",omitempty"`
 	// Incoming is set if libvirt has announced a migration of the domain.
 	Incoming bool `json:",omitempty"`
+	// Borrows is set for another domain, such as a repair tool's, that may use the disks of disabled VMs.
+	Borrows bool `json:",omitempty" since:"14"`
 }
 
 func (ManualStart) kind() string { return "manual start" }
@@ -38,6 +41,11 @@ func (m *Manager) manualStart(ev ManualStart) {
 		m.do(Reply{On: ev.From, ID: ev.ID})
 		return
 	}
+	if ev.Borrows && m.TracksDisks() && !slices.ContainsFunc(ev.Rivals, m.needsDisks) {
+		m.addHistory(cluster.Entry{Service: s.name, What: "lend-disk", From: ev.From, Reason: "another domain uses a disk of the disabled VM"})
+		m.do(Reply{On: ev.From, ID: ev.ID})
+		return
+	}
 	if why := m.manualStartRefusal(s, ev); why != "" {
 		m.replyNow(&r, cluster.Failure, s.Owner, why)
 		return
@@ -46,6 +54,16 @@ func (m *Manager) manualStart(ev ManualStart) {
 		m.setUnmanagedOn(s, ev.From)
 	}
 	m.replyNow(&r, cluster.Success, s.Owner, "")
+}
+
+// needsDisks reports whether a VM may be running, or may start by itself.
+func (m *Manager) needsDisks(name string) bool {
+	s := m.Services[name]
+	if s == nil {
+		return false
+	}
+	atRest := s.State == cluster.Disabled && s.Job == nil
+	return !atRest || len(s.MayRun) > 0 || s.Emigration != ""
 }
 
 // isOwnStart reports whether the domain belongs to a start or migration by the cluster. The hook normally
@@ -108,6 +126,14 @@ func (m *Manager) DiskRival(name string, rivals []string) string {
 		if inUse := len(o.MayRun) > 0 || o.Emigration == emigrated; inUse && !startsLater {
 			return fmt.Sprintf("%s uses one of its disks on %s; %s", other, cmp.Or(m.names(o.MayRun), "another host"), sharedDiskRemedy)
 		}
+	}
+	return ""
+}
+
+// diskInUse is DiskRival for the rivals that a node has reported.
+func (m *Manager) diskInUse(s *service, id cluster.NodeID) string {
+	if rivals := m.node(id).Health.Rivals[s.name]; len(rivals) > 0 {
+		return m.DiskRival(s.name, rivals)
 	}
 	return ""
 }

@@ -30,6 +30,9 @@ func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
 // service.moveKind. It is Manager.mayMove, so that a VM can also restart on its new node, but a live migration
 // disregards the problems that are left to libvirt.
 func (m *Manager) mayTry(s *service, to cluster.NodeID) bool {
+	if !s.migratory() && m.diskInUse(s, to) != "" {
+		return false
+	}
 	if m.mayMove(s, s.Owner, to) {
 		return true
 	}
@@ -76,15 +79,18 @@ func (m *Manager) destinations(s *service, j *job) cluster.NodeIDs {
 	return filter(others, func(id cluster.NodeID) bool { return m.fit(s, id, others).Allowed() })
 }
 
-// relocationRefusal returns the result and the reason with which a relocation is refused before the VM is
+// relocationRefusal returns the result and the reason with which a relocation or restart is refused before the VM is
 // stopped. The reason is "" if the relocation may proceed.
 func (m *Manager) relocationRefusal(s *service, j *job) (cluster.Result, string) {
+	if inUse := m.diskInUse(s, j.Origin); j.Kind == restart && s.Owner != 0 && inUse != "" {
+		return cluster.Failure, inUse
+	}
 	targets := m.destinations(s, j)
 	if len(targets) == 0 {
 		return 0, ""
 	}
-	if stale := m.staleRecord(s, targets[0]); stale != "" {
-		return cluster.RunsOnOriginal, stale
+	if why := cmp.Or(m.staleRecord(s, targets[0]), m.diskInUse(s, targets[0])); why != "" {
+		return cluster.RunsOnOriginal, why
 	}
 	if slices.ContainsFunc(targets, func(id cluster.NodeID) bool { return m.mayMove(s, s.Owner, id) }) {
 		return 0, ""
@@ -104,7 +110,7 @@ func isOldData(p *cluster.Problem) bool { return p.Need.Kind.MayBeOld() || isUns
 
 // whyNotMoved explains why mayMove is false for a node.
 func (m *Manager) whyNotMoved(s *service, to cluster.NodeID) reason.Reason {
-	why := reason.New(placement.NotReady, cmp.Or(m.problems(s, to, m.forbidden(s, s.Owner, to, false)), m.otherAccounts(s, to)))
+	why := reason.New(placement.NotReady, cmp.Or(m.problems(s, to, m.forbidden(s, s.Owner, to, false)), m.otherAccounts(s, to), m.diskInUse(s, to)))
 	if m.awaitsLibvirt(s, to) {
 		why = reason.New(placement.NoLibvirt)
 	}

@@ -47,8 +47,13 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 		j.addReason(j.Fault)
 		m.failed(s, j.Node, ev.Failure)
 	}
+	j.declined = ev.Declined && m.TracksDisks()
 	switch j.Phase {
 	case starting:
+		if j.declined {
+			m.startDeclined(s)
+			return
+		}
 		m.noteStart(s, j.Node, ev.Error)
 		if ev.Error != "" {
 			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
@@ -94,6 +99,17 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 	case convalescing:
 		m.finish(s, m.convalesced(s, ev))
 	}
+}
+
+// startDeclined ends an enable that a guard has refused. The VM is disabled, because a retry would overrule the guard.
+func (m *Manager) startDeclined(s *service) {
+	if !s.Job.Suspect {
+		m.ruleOut(s, s.Job.Node, stoppedThere)
+	}
+	m.disown(s, s.LastOwner, cluster.Stopped)
+	m.transition(s, cluster.Disabled)
+	m.noteState(s)
+	m.finish(s, cluster.Failure)
 }
 
 // tryNext continues a job after a failed start that left nothing running.
@@ -197,6 +213,7 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	if s.Owner != id && s.Owner != 0 {
 		s.LastOwner, s.Impairment = s.Owner, impairment{}
 		s.endBusy()
+		s.followHold()
 	}
 	m.transition(s, cluster.Started)
 	s.Owner, s.DefinedOn = id, id

@@ -103,7 +103,7 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 	case pinUnlocated:
 		return len(s.MayRun) != 1
 	case pinStorageHangs:
-		return m.storageHangs(s)
+		return m.trapped(s)
 	case pinLocked:
 		return m.Locked
 	case pinLockedRelocation:

@@ -17,6 +17,12 @@ import (
 func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	report := cluster.Protection{Risks: []cluster.Risk{}}
 	m.addFencingDefects(&report)
+	for id, n := range m.allNodes {
+		if len(n.Health.Degraded) > 0 {
+			text := m.nodeName(id) + " has lost a path to " + cluster.Abbreviate(n.Health.Degraded) + "; I/O continues on the other paths"
+			report.Defects = append(report.Defects, cluster.Defect{Node: m.nodeName(id), Kind: cluster.DefectStoragePath, Text: text})
+		}
+	}
 	t, err := m.forecast()
 	if err != nil {
 		return report, err

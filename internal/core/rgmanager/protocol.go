@@ -21,7 +21,11 @@ const (
 	featureOutage           = 14 // outage_timeout, and the delays of fencing after an outage
 	featureKilled           = 14 // a kill by the watchdog process is no failure of the guest
 	featureServices         = 14 // retries, readiness and fault_fencing cover <service>s, and a reboot clears a failed stop
+	featureDisks            = 14 // kept locks, common disks, refusals before a restart, and interrupted holds
 )
+
+// TracksDisks reports whether all members support featureDisks.
+func (m *Manager) TracksDisks() bool { return m.protocol >= featureDisks }
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
 func (m *Manager) speak(protocol int) {
@@ -43,6 +47,14 @@ func (m *Manager) speak(protocol int) {
 		}
 		for _, n := range m.allNodes {
 			n.Health.Services = nil
+		}
+	}
+	if m.protocol < featureDisks {
+		for _, s := range m.order {
+			s.Hold = ""
+		}
+		for _, n := range m.allNodes {
+			n.Health.Locked, n.Health.Rivals, n.Health.Degraded = nil, nil, nil
 		}
 	}
 	if m.protocol < featureReadStamp {

@@ -100,7 +100,7 @@ func (m *Manager) accept(r Request, s *service) *job {
 	if j != nil && m.Locked && j.starts() {
 		j, result = nil, cluster.TryAgain // refuse the request before the service is stopped
 	}
-	if j != nil && m.storageHangs(s) {
+	if j != nil && (m.storageHangs(s) || m.keepsLocks(s) && (j.starts() || j.Kind == migrate)) {
 		m.replyNow(&r, cluster.TryAgain, s.Owner, m.whyHangs(s).String())
 		return nil
 	}
@@ -112,7 +112,7 @@ func (m *Manager) accept(r Request, s *service) *job {
 		return nil
 	}
 	if result, why := m.relocationRefusal(s, j); why != "" {
-		m.replyNow(&r, result, s.Owner, why)
+		m.replyWith(&r, Reply{Result: result, Owner: s.Owner, Problem: why, Declined: m.diskInUse(s, s.Owner) != ""})
 		return nil
 	}
 	if j.Request = &r; s.Busy != "" && m.yieldsToBusy(s, j) {

@@ -117,6 +117,8 @@ type activity struct {
 	LastOp Op
 	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
+	// Hold is the step of a hold that is or may become an incident, or "".
+	Hold HoldStep `json:",omitempty" since:"14"`
 	// Offers lists the nodes to which the VM fails back when it is no longer busy.
 	Offers cluster.NodeIDs `json:",omitempty"`
 	// StuckOn is the owner from which the latest job could not drain or return the service. The move is repeated only

@@ -35,6 +35,11 @@ func (m *Manager) transition(s *service, to cluster.State) {
 		s.Impairment, s.Agent, s.ProgramExcusedUntil = impairment{}, "", 0
 		s.endBusy()
 	}
+	if to == cluster.Disabled {
+		s.Hold = ""
+	} else if to == cluster.Starting {
+		s.followHold()
+	}
 	switch s.State = to; to {
 	case cluster.Starting, cluster.Started, cluster.Recovering:
 		m.setWant(s, wantEnabled)

@@ -34,7 +34,7 @@ func Routes(c *conf.Config, from cluster.NodeID) (all []Route) {
 		vms = []conf.Service{{VM: &conf.VM{Memory: c.Memory}}}
 	}
 	for _, svc := range vms {
-		for _, to := range readiness.AllowedNodes(c, svc.Domain) {
+		for _, to := range c.AllowedNodes(svc.Domain) {
 			r := Route{From: c.NodeName(from), To: c.NodeName(to), Mapping: svc.VM.Mapping}
 			if svc.VM.MigrationURI != "auto" {
 				r.URI = svc.VM.MigrationURI

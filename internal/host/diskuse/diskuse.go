@@ -5,8 +5,10 @@ package diskuse
 import (
 	"slices"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // VM is the identity and the storage of one VM.
@@ -15,6 +17,9 @@ type VM struct {
 	Name    string
 	UUID    string  `json:",omitempty"`
 	Images  []Image `json:",omitempty"`
+	// Nodes may run the VM, and Elsewhere is set if this node is not among them. An unmanaged domain has neither.
+	Nodes     []cluster.NodeID `json:",omitempty"`
+	Elsewhere bool             `json:",omitempty"`
 	// Disks and Former are those of the VM's record. They are set only if the VM has left an image.
 	Disks  []vmrecord.Disk `json:",omitempty"`
 	Former []string        `json:",omitempty"`
@@ -28,6 +33,10 @@ type Image struct {
 	Shareable bool `json:",omitempty"`
 	Local     bool `json:",omitempty"` // the name means another image on each node
 	LastRun   bool `json:",omitempty"` // the VM's next start does not use it
+	// Device is the identity of a block device: the recorded one, or else the one that this node finds.
+	Device blockdev.ID `json:",omitempty"`
+	// Guarded is set if the VM must not run on another device than that.
+	Guarded bool `json:",omitempty"`
 }
 
 // Of describes a domain. `resolve` returns the path behind a link or a pool volume.
@@ -46,7 +55,7 @@ func (vm *VM) add(disk domxml.Disk, resolve vmrecord.Resolver) {
 	for _, d := range (domxml.Domain{Disks: []domxml.Disk{disk}}).Images() {
 		names := namesOf(d, resolve)
 		if len(names) > 0 && !slices.ContainsFunc(vm.Images, func(i Image) bool { return i.Names[0] == names[0] }) {
-			vm.Images = append(vm.Images, Image{Names: names, Backing: bool(d.ReadOnly), Shareable: bool(d.Shareable)})
+			vm.Images = append(vm.Images, Image{Names: names, Backing: bool(d.ReadOnly), Shareable: bool(d.Shareable), Device: deviceOf(names).ID()})
 		}
 	}
 }
@@ -76,49 +85,12 @@ func (vm VM) Only(keep func(Image) bool) VM {
 
 // NextStart returns the VM with the images on which its next start could meet a guest of another node. On one node,
 // QEMU's own lock refuses the second guest.
-func (vm VM) NextStart() VM { return vm.Only(func(i Image) bool { return !i.LastRun && !i.Local }) }
+func (vm VM) NextStart() VM { return vm.Only(Image.inNextStart) }
 
-// Conflicts returns a test for the VMs that must not run beside vm: one of the two writes to an image of the other,
-// and they do not both declare it shareable.
-func (vm VM) Conflicts() func(other VM) bool {
-	byName, byDevice := map[string]Image{}, map[string]Image{}
-	for _, image := range vm.Images {
-		for _, name := range image.Names {
-			byName[name] = image
-			for _, number := range overlappingDevices(name) {
-				byDevice[number] = image
-			}
-		}
-	}
-	return func(other VM) bool {
-		for _, theirs := range other.Images {
-			for _, name := range theirs.Names {
-				ours, same := byName[name]
-				if !same && len(byDevice) > 0 {
-					ours, same = byDevice[deviceNumber(name)]
-				}
-				if harmless := ours.Backing && theirs.Backing || ours.Shareable && theirs.Shareable; same && !harmless {
-					return true
-				}
-			}
-		}
-		return false
-	}
-}
+func (i Image) inNextStart() bool { return !i.LastRun && !i.Local }
 
 // SameUUID reports whether both VMs have a UUID, and it is the same.
 func (vm VM) SameUUID(other VM) bool { return vm.UUID != "" && domxml.SameUUID(vm.UUID, other.UUID) }
-
-// Rivals returns the services of the other VMs that conflict with vm.
-func (vm VM) Rivals(all []VM) (services []string) {
-	conflicts := vm.Conflicts()
-	for _, other := range all {
-		if other.Name != vm.Name && conflicts(other) {
-			services = append(services, other.Service)
-		}
-	}
-	return services
-}
 
 // Writing returns the VM without its backing files. A tool that inspects a disk through an overlay does no harm.
 func (vm VM) Writing() VM { return vm.Only(func(i Image) bool { return !i.Backing }) }

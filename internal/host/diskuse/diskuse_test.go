@@ -5,7 +5,9 @@ import (
 	"os"
 	"testing"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 func TestConflicts(t *testing.T) {
@@ -43,6 +45,33 @@ func TestConflicts(t *testing.T) {
 	} {
 		if a, b := vm(c.a), vm(c.b); a.Conflicts()(b) != c.want || b.Conflicts()(a) != c.want {
 			t.Errorf("%s: %+v and %+v; want conflict = %v", name, a, b, c.want)
+		}
+	}
+}
+
+func TestDevicesAreComparedByIdentity(t *testing.T) {
+	for name, c := range map[string]struct {
+		nameA, nameB string
+		idA, idB     blockdev.ID
+		apart, want  bool
+	}{
+		"two names of a LUN":        {"/dev/none/a", "/dev/none/b", "31", "31", true, true},
+		"its partition":             {"/dev/none/a", "/dev/none/b", "31", "31 partition 1", false, true},
+		"two partitions":            {"/dev/none/a", "/dev/none/b", "31 partition 2", "31 partition 1", false, false},
+		"two LUNs with one name":    {"/dev/none/a", "/dev/none/a", "31", "32", false, false},
+		"one identity is missing":   {"/dev/none/a", "/dev/none/a", "31", "", false, true},
+		"both are missing":          {"/dev/none/a", "/dev/none/b", "", "", false, false},
+		"each host has its own":     {"/dev/none/a", "/dev/none/a", "", "", true, false},
+		"DRBD is the same on both":  {"/dev/drbd99", "/dev/drbd99", "", "", true, true},
+		"so is a file on the share": {"/share/a", "/share/a", "", "", true, true},
+	} {
+		a := VM{Service: "vm:a", Name: "a", Nodes: []cluster.NodeID{1}, Images: []Image{{Names: []string{c.nameA}, Device: c.idA}}}
+		b := VM{Service: "vm:b", Name: "b", Nodes: []cluster.NodeID{1, 2}, Images: []Image{{Names: []string{c.nameB}, Device: c.idB}}}
+		if c.apart {
+			b.Nodes = b.Nodes[1:]
+		}
+		if all := AllRivals([]VM{a, b}); a.Conflicts()(b) != c.want || b.Conflicts()(a) != c.want || (len(all) == 2) != c.want {
+			t.Errorf("%s: rivals %v; want conflict = %v", name, all, c.want)
 		}
 	}
 }

@@ -1,14 +1,12 @@
 package diskuse
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // Resolve is a vmrecord.Resolver that reads libvirt's files. It blocks while the image's storage hangs. It follows
@@ -37,38 +35,5 @@ func Resolve(image string) string {
 
 func isDevice(path string) bool { return strings.HasPrefix(path, "/dev/") }
 
-// deviceNumber returns MAJOR:MINOR for a block device in /dev, and "" for any other name. It never blocks.
-func deviceNumber(path string) string {
-	var st unix.Stat_t
-	if !isDevice(path) || unix.Stat(path, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
-		return ""
-	}
-	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
-}
-
-// overlappingDevices returns the numbers of a block device and of those directly above and below it, such as its
-// partitions, or the paths of a multipath map.
-func overlappingDevices(path string) []string {
-	number := deviceNumber(path)
-	if number == "" {
-		return nil
-	}
-	numbers := []string{number}
-	dir, err := filepath.EvalSymlinks("/sys/dev/block/" + number)
-	if err != nil {
-		return numbers
-	}
-	patterns := []string{"holders/*", "slaves/*", filepath.Base(dir) + "*"}
-	if _, err := os.Stat(dir + "/partition"); err == nil {
-		patterns = append(patterns, "..")
-	}
-	for _, pattern := range patterns {
-		files, _ := filepath.Glob(filepath.Join(dir, pattern, "dev"))
-		for _, file := range files {
-			if text, err := os.ReadFile(file); err == nil {
-				numbers = append(numbers, strings.TrimSpace(string(text)))
-			}
-		}
-	}
-	return numbers
-}
+// deviceOf returns the block device that the names of an image mean on this node, if any.
+func deviceOf(names []string) blockdev.Device { return blockdev.Named("", names[len(names)-1]) }

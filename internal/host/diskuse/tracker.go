@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -30,8 +29,6 @@ type Tracker struct {
 	Records *vmrecord.Store
 	// File reads the XML file of a VM, as vmrecord.Host.DefinitionFile does.
 	File func(context.Context, conf.Service) (vmrecord.XMLFile, error)
-	// MayRun reports whether a VM's failover domain allows this node.
-	MayRun func(*conf.Config, *conf.Service) bool
 	// StatusDir holds libvirt's status files of running domains.
 	StatusDir string
 
@@ -76,9 +73,6 @@ func (t *Tracker) All(ctx context.Context, c *conf.Config, reread func(service s
 // Cached is the argument of All that selects no service.
 func Cached(string) bool { return false }
 
-// kernelName matches the device names that depend on the order in which a host has found its disks.
-var kernelName = regexp.MustCompile(`^/dev/(sd|vd|nvme|dm-|mapper/mpath)`)
-
 func (t *Tracker) read(ctx context.Context, c *conf.Config, svc *conf.Service) VM {
 	// The start of the VM reports the errors. Whatever is readable counts here.
 	stored, _ := wait.Call(ctx, func(context.Context) (vmrecord.Copy, error) { return t.Records.Newest(svc.FullName()) })
@@ -101,12 +95,18 @@ func (t *Tracker) read(ctx context.Context, c *conf.Config, svc *conf.Service) V
 			vm.Disks, vm.Former = append(vm.Disks, d), record.File.Former
 		}
 	}
+	vm.Nodes = c.AllowedNodes(svc.Domain)
+	vm.Elsewhere = !slices.Contains(vm.Nodes, t.Node)
 	for i := range vm.Images {
 		image := &vm.Images[i]
-		image.LastRun, image.Local = i >= next, record.Storage[image.Names[0]].Kind == vmrecord.LocalStorage
+		place := record.Storage[image.Names[0]]
+		image.LastRun, image.Local = i >= next, place.Kind == vmrecord.LocalStorage
+		if image.Guarded = place.Device != "" && !image.Local; image.Guarded || vm.Elsewhere {
+			image.Device = place.Device
+		}
 	}
-	if !t.MayRun(c, svc) {
-		vm = vm.Only(func(i Image) bool { return !i.Local && !kernelName.MatchString(i.Names[0]) })
+	if vm.Elsewhere {
+		vm = vm.Only(func(i Image) bool { return !i.Local })
 	}
 	vm.Service, vm.Name, vm.UUID = svc.FullName(), svc.Name, cmp.Or(vm.UUID, record.UUID)
 	if previous, known := t.entries.Load(vm.Service); known && ctx.Err() != nil && stored.Version.IsZero() {

@@ -25,10 +25,13 @@ type problemKey struct {
 // A need is something that VMs require of the node, such as a mount or a bridge.
 func (m *Monitor) merge() cluster.NodeHealth {
 	affected := map[problemKey][]string{}
-	report := cluster.NodeHealth{Hooks: m.hooks, CPU: m.cpu}
+	report := cluster.NodeHealth{Hooks: m.hooks, CPU: m.cpu, Rivals: m.rivals, Degraded: m.degraded}
 	for _, service := range slices.Sorted(maps.Keys(m.vms)) {
 		if m.vms[service].passthrough {
 			report.Passthrough = append(report.Passthrough, service)
+		}
+		if slices.ContainsFunc(m.vms[service].uses, func(t readiness.Target) bool { return t.Locked && m.fails(m.vms[service], t.Need) }) {
+			report.Locked = append(report.Locked, service)
 		}
 		if facts := m.vms[service].facts; facts != nil {
 			if report.Services == nil {
@@ -57,6 +60,12 @@ func (m *Monitor) merge() cluster.NodeHealth {
 			cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Text, b.Text), slices.Compare(a.Services, b.Services))
 	})
 	return report
+}
+
+// fails reports whether the probe of a need, or the check of a VM, has found I/O errors there.
+func (m *Monitor) fails(v *vm, id cluster.Need) bool {
+	n := m.needs[id]
+	return n != nil && severityOf(n.problem) == cluster.Failing || slices.ContainsFunc(v.problems, func(p readiness.Problem) bool { return p.Need == id && isFailing(p) })
 }
 
 // byKind splits a problem between VMs and <service>s. It only keeps a <service> from starting, because the agents

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -29,10 +30,11 @@ type Cluster interface {
 type Options struct {
 	Node        cluster.NodeID
 	Cluster     Cluster
-	Text        func(context.Context) string // returns the active cluster.conf, for the check of <service>s
-	Prober      Prober                       // if nil, no VM is checked
-	HostTargets []readiness.Target           // needs of the whole node
-	Fencing     Fencing                      // if nil, fence devices are not queried
+	Text        func(context.Context) string                       // returns the active cluster.conf, for the check of <service>s
+	Prober      Prober                                             // if nil, no VM is checked
+	HostTargets []readiness.Target                                 // needs of the whole node
+	Fencing     Fencing                                            // if nil, fence devices are not queried
+	Multipaths  func(context.Context) ([]storage.Multipath, error) // may be nil
 	Log         *slog.Logger
 }
 
@@ -60,6 +62,8 @@ type Monitor struct {
 	checks   uint64          // number of checks begun so far
 	checkAll bool            // all VMs are due for a check
 	due      map[string]bool // names of the services that are due for a check
+	rivals   map[string][]string
+	degraded []string
 	report   cluster.NodeHealth
 
 	stopFenceQuery func()
@@ -83,9 +87,17 @@ func (m *Monitor) Run(ctx context.Context) {
 	if m.o.Fencing != nil {
 		wg.Go(func() { m.watchFencing(ctx) })
 	}
+	if m.o.Multipaths != nil {
+		wg.Go(func() { m.watchPaths(ctx) })
+	}
 	for sleep(ctx, probeInterval, nil) {
 		m.recheckWhere(m.failsAlone)
 	}
+}
+
+// SetRivals sets cluster.NodeHealth.Rivals in the report.
+func (m *Monitor) SetRivals(ctx context.Context, rivals map[string][]string) {
+	m.update(ctx, func() { m.rivals = rivals })
 }
 
 // AwaitFirst returns when the first results have been submitted, or after firstRoundWait.

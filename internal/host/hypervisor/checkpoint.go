@@ -3,6 +3,7 @@ package hypervisor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,14 +18,28 @@ import (
 func (h *Host) DropBrokenCheckpoints(ctx context.Context, name string) string {
 	dropped, err := onState(ctx, h.at(name)[0], name, withDomain(name, func(d *libvirt.Domain) (dropped []vmrecord.Snapshot, err error) {
 		present, err := readMetadata(d)
+		if len(present.Checkpoints) == 0 {
+			return nil, err
+		}
+		stored, _ := h.validated.Load(name)
+		known, _ := stored.([]string)
+		run, intact := runKey(d), []string{}
+		defer func() { h.validated.Store(name, intact) }()
 		for _, c := range slices.Backward(present.Checkpoints) {
+			created, _ := domxml.SnapshotOf(c.XML)
+			key := fmt.Sprintln(run, c.Name, created)
+			if slices.Contains(known, key) {
+				intact = append(intact, key)
+				continue
+			}
 			// The validation lists QEMU's block nodes, which crashes QEMU 7.2 while a backup opens its scratch file.
 			if job, jobErr := d.GetJobInfo(); jobErr != nil || job.Type != libvirt.DOMAIN_JOB_NONE {
-				break
+				continue
 			}
 			valid, verdict := d.CreateCheckpointXML(c.XML, libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE|libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE_VALIDATE)
 			if verdict == nil {
 				valid.Free()
+				intact = append(intact, key)
 			} else if hasCode(verdict, libvirt.ERR_CHECKPOINT_INCONSISTENT) {
 				dropped, err = slices.Insert(dropped, 0, c), errors.Join(err, dropCheckpoint(d, c.XML))
 			}
@@ -47,6 +62,16 @@ func (h *Host) DropBrokenCheckpoints(ctx context.Context, name string) string {
 	text := "the next backup must be a full one, because these checkpoints have lost their bitmaps: " + strings.Join(names, ", ")
 	h.note(name, text)
 	return text
+}
+
+// runKey changes whenever a domain can have lost bitmaps: with its QEMU process, and with its images.
+func runKey(d *libvirt.Domain) string {
+	live, _ := liveDomain(d) // after an error, the key differs from that of any running domain
+	key := live.ID
+	for _, image := range live.Images() {
+		key += " " + image.Image()
+	}
+	return key
 }
 
 // withoutBroken omits the checkpoints that this node has just dropped, and that the VM's record may still have. Backup

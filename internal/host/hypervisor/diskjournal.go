@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/atomicfile"
 )
 
@@ -22,6 +24,8 @@ type diskJournal struct {
 	Move     cluster.DiskMove // its phase is the one in which the next cmand continues
 	DomainID string           // changes when the VM is started again
 	Paused   bool             // the move has paused the guest
+	Required uint64           `json:",omitempty"` // the space that a copy in a file needs, in bytes
+	Sliced   bool             `json:",omitempty"` // the target is a device that is larger than the disk
 }
 
 func (h *Host) diskJournalFile(name string) string {
@@ -64,4 +68,14 @@ func (h *Host) DiskMoves() map[string]cluster.DiskMove {
 		}
 	}
 	return moves
+}
+
+// markSlice sets Disk.Sliced for the target of a VM's move, because the slices of an administrator must stay.
+func (h *Host) markSlice(name string, live *domxml.Document, disks []vmrecord.Disk) {
+	j, _ := h.readDiskJournal(name) // the move reports the error
+	for i, d := range disks {
+		if d.Target == j.Move.Disk && live.HasSlice(j.Move.To) {
+			disks[i].Sliced = j.Move.To
+		}
+	}
 }

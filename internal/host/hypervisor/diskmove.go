@@ -76,17 +76,21 @@ func (h *Host) awaitDisk(ctx context.Context, name string, mv cluster.DiskMove, 
 func (h *Host) CopyDisk(ctx context.Context, name string, mv cluster.DiskMove, progress func(percent int)) error {
 	j, err := h.readDiskJournal(name)
 	if err == nil && j.Move.ID != mv.ID {
-		err = h.beginCopy(ctx, name, mv)
+		j, err = h.beginCopy(ctx, name, mv)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot begin the copy: %w", err)
 	}
+	var full error
 	disk, err := h.awaitDisk(ctx, name, mv, copyPoll, func(d movingDisk) bool {
 		progress(int(100 * d.done / max(1, d.total)))
-		return d.ready || !d.copies
+		if j.Required > 0 && !d.ready {
+			full = h.checkSpace(ctx, mv.To, j.Required)
+		}
+		return d.ready || !d.copies || full != nil
 	})
 	if err == nil && !disk.ready {
-		return errCopyEnded
+		return cmp.Or(full, errCopyEnded)
 	}
 	if err != nil {
 		return err
@@ -103,34 +107,36 @@ func (h *Host) CopyDisk(ctx context.Context, name string, mv cluster.DiskMove, p
 
 var errCopyEnded = errors.New("the copy has failed or was aborted in libvirt; check that the target has enough free space")
 
-func (h *Host) beginCopy(ctx context.Context, name string, mv cluster.DiskMove) error {
-	domain, err := onMove(ctx, h, name, liveDomain)
+func (h *Host) beginCopy(ctx context.Context, name string, mv cluster.DiskMove) (j diskJournal, _ error) {
+	source, err := onMove(ctx, h, name, func(d *libvirt.Domain) (sourceDisk, error) { return readSourceDisk(d, mv.Disk) })
 	if err != nil {
-		return err
+		return j, err
 	}
-	target, err := h.ExamineTarget(ctx, mv.To)
+	target, err := h.examineTarget(ctx, mv.To)
+	j = diskJournal{Move: mv, DomainID: source.live.ID, Sliced: target.Size > mv.Size}
 	switch {
-	case err == nil && target.User != "":
-		err = errors.New(target.User)
-	case err == nil && !target.IsDevice:
-		err = h.createImage(ctx, mv.To, mv.From)
+	case err != nil:
+	case !target.IsDevice:
+		j.Required, err = max(1, requiredSpace(ctx, source)), h.createImage(ctx, mv.To, mv.From)
+	case h.proveTarget != nil:
+		err = h.proveTarget(ctx, "vm:"+name, mv)
 	}
 	if err != nil {
-		return err
+		return j, err
 	}
-	if err := h.writeDiskJournal(name, diskJournal{Move: mv, DomainID: domain.ID}); err != nil {
-		return errors.Join(err, h.discardTarget(ctx, mv.To))
+	if err := h.writeDiskJournal(name, j); err != nil {
+		return j, errors.Join(err, h.discardTarget(ctx, mv.To))
 	}
 	flags := libvirt.DOMAIN_BLOCK_COPY_TRANSIENT_JOB
 	if target.IsDevice {
 		flags |= libvirt.DOMAIN_BLOCK_COPY_REUSE_EXT
 	}
 	var limit uint64
-	if target.Size > mv.Size { // QEMU mirrors only between images of the same size
+	if j.Sliced { // QEMU mirrors only between images of the same size
 		limit = mv.Size
 	}
 	params := &libvirt.DomainBlockCopyParameters{BandwidthSet: mv.Bandwidth > 0, Bandwidth: mv.Bandwidth << 20}
-	return h.actOnMove(ctx, name, func(d *libvirt.Domain) error {
+	return j, h.actOnMove(ctx, name, func(d *libvirt.Domain) error {
 		return d.BlockCopy(mv.Disk, domxml.ImageXML(mv.To, mv.Format, target.IsDevice, limit), params, flags)
 	})
 }
@@ -200,6 +206,9 @@ func (h *Host) EndDiskMove(ctx context.Context, name string, mv cluster.DiskMove
 			vm.held.Store(false) // the next status check locks the new volume
 		}
 		end.Warning = h.DropBrokenCheckpoints(ctx, name)
+		if j.Sliced {
+			end.Warning = strings.TrimPrefix(end.Warning+"; "+mv.To+" is larger than the disk, which grows to that size at the VM's next start", "; ")
+		}
 	case !disk.moved && j.Move.Phase == cluster.DiskCopying && !end.Stopped:
 		if err := h.discardTarget(ctx, mv.To); err != nil {
 			h.note(name, "cannot remove the incomplete copy: "+err.Error())

@@ -16,9 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/overwrite"
+	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // PlanDiskMove completes a move of which only the disk and the target are known, or explains why it is impossible on
@@ -31,17 +35,20 @@ func (h *Host) PlanDiskMove(ctx context.Context, name string, mv cluster.DiskMov
 		return mv, "", "", cmp.Or(err, error(cluster.BusyError(busy)))
 	}
 	source, err := onMove(ctx, h, name, func(d *libvirt.Domain) (sourceDisk, error) { return readSourceDisk(d, mv.Disk) })
+	if err == nil {
+		err = h.checkInternalSnapshots(ctx, source.disk())
+	}
 	if err != nil {
 		return mv, "", "", err
 	}
-	target, err := h.ExamineTarget(ctx, mv.To)
-	disk := source.live.Disks[source.index]
+	target, err := h.examineTarget(ctx, mv.To)
+	disk := source.disk()
 	planned := mv
 	planned.Disk, planned.From, planned.Size = disk.Target.Dev, domxml.DisksOf(source.live.String())[source.index].Source, source.size
-	planned.Device, planned.Format, probe = target.Device, targetFormat(mv.To, target.IsDevice, disk.Driver.Type), mv.To
+	planned.Device, planned.Format, probe = string(target.Device), targetFormat(mv.To, target.IsDevice, disk.Driver.Type), mv.To
 	switch {
 	case err != nil:
-	case target.IsDevice && target.Size < source.size && target.User == "":
+	case target.IsDevice && target.Size < source.size:
 		err = fmt.Errorf("%s has %d bytes, but disk %s has %d", mv.To, target.Size, planned.Disk, source.size)
 	case target.IsDevice:
 	case target.Exists:
@@ -50,7 +57,9 @@ func (h *Host) PlanDiskMove(ctx context.Context, name string, mv cluster.DiskMov
 		err = fmt.Errorf("the device %s does not exist on %s; activate it there first", mv.To, h.node)
 	default:
 		probe = filepath.Join(filepath.Dir(mv.To), probePrefix+rand.Text())
-		err = h.createImage(ctx, probe, planned.From)
+		if err = h.checkSpace(ctx, mv.To, requiredSpace(ctx, source)); err == nil {
+			err = h.createImage(ctx, probe, planned.From)
+		}
 	}
 	if err != nil {
 		return mv, "", "", err
@@ -74,9 +83,9 @@ func (h *Host) RemoveProbe(ctx context.Context, probe string) {
 }
 
 type sourceDisk struct {
-	live  *domxml.Document
-	index int
-	size  uint64
+	live             *domxml.Document
+	index            int
+	size, allocation uint64
 }
 
 func readSourceDisk(d *libvirt.Domain, target string) (s sourceDisk, _ error) {
@@ -113,7 +122,7 @@ func readSourceDisk(d *libvirt.Domain, target string) (s sourceDisk, _ error) {
 	}
 	info, err := d.GetBlockInfo(target, 0)
 	if err == nil {
-		s.size = info.Capacity
+		s.size, s.allocation = info.Capacity, info.Allocation
 	}
 	return s, err
 }
@@ -146,50 +155,48 @@ func (h *Host) createImage(ctx context.Context, path, like string) error {
 	return err
 }
 
-// ExamineTarget describes a path on this node.
-func (h *Host) ExamineTarget(ctx context.Context, path string) (cluster.DiskTarget, error) {
-	return onStorage(ctx, h, path, func() (t cluster.DiskTarget, _ error) {
+// diskTarget is what this node finds at the target of a move.
+type diskTarget struct {
+	Exists, IsDevice bool
+	Size             uint64 // of a device, in bytes
+	Device           blockdev.ID
+}
+
+func (h *Host) examineTarget(ctx context.Context, path string) (diskTarget, error) {
+	return onStorage(ctx, h, path, func() (t diskTarget, _ error) {
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			return t, nil
 		}
-		info, err := os.Stat(path)
+		number := blockdev.Number(path)
+		if t.Exists, t.IsDevice = true, number != ""; !t.IsDevice {
+			return t, nil
+		}
+		f, err := os.Open(path)
 		if err != nil {
 			return t, err
 		}
-		if t.Exists, t.IsDevice = true, info.Mode().Type() == fs.ModeDevice; !t.IsDevice {
-			return t, nil
-		}
-		t.Device = (&storage.Survey{Limit: h.limits.storage}).DeviceID(ctx, path)
-		f, err := os.OpenFile(path, os.O_RDONLY|unix.O_EXCL, 0)
-		if errors.Is(err, unix.EBUSY) {
-			t.User = path + " is mounted, or is part of another device"
-		}
-		if err != nil {
-			return t, nil // a DRBD secondary cannot be opened either
-		}
+		defer f.Close()
 		size, err := f.Seek(0, io.SeekEnd)
-		f.Close()
-		signature, signatureErr := signatureOf(ctx, path)
-		if t.Size = uint64(size); signature != "" {
-			t.User = fmt.Sprintf("%s contains data (%s); if no host or guest uses it, erase it with 'wipefs --all %[1]s; blkdiscard --zeroout --length 1M %[1]s'", path, signature)
-		}
-		return t, cmp.Or(err, signatureErr)
+		t.Size, t.Device = uint64(size), blockdev.Numbered("", number).ID()
+		return t, err
 	})
 }
 
-// signatureOf names the file system, partition table or image on a device, or returns "".
-func signatureOf(ctx context.Context, device string) (string, error) {
-	f, err := os.Open(device)
-	if err != nil {
-		return "", err
+// checkInternalSnapshots returns an error if an image has snapshots that libvirt does not know.
+func (h *Host) checkInternalSnapshots(ctx context.Context, disk domxml.Disk) error {
+	if disk.Driver.Type != "qcow2" {
+		return nil
 	}
-	defer f.Close()
-	magic := make([]byte, 4)
-	if _, err := f.ReadAt(magic, 0); err == nil && string(magic) == "QFI\xfb" {
-		return "qcow2", nil
+	header, _ := onStorage(ctx, h, disk.Image(), func() (readiness.Qcow2, error) { return readiness.ReadQcow2(diskuse.Resolve(disk.Image())) })
+	if header.Snapshots == 0 { // also for an image that only QEMU can read
+		return nil
 	}
-	found, err := storage.LocalShell(ctx, "wipefs --noheadings --output TYPE "+cluster.ShellWord(device))
-	return strings.Join(slices.Compact(strings.Fields(found)), ", "), err
+	return fmt.Errorf("the copy would lack the snapshots inside %s; list them with 'qemu-img snapshot -U -l', and delete them while the VM is disabled", disk.Image())
+}
+
+// BeforeDeviceCopy installs the last check before a disk move writes to a device. Call it before the first move.
+func (h *Host) BeforeDeviceCopy(check func(ctx context.Context, service string, mv cluster.DiskMove) error) {
+	h.proveTarget = check
 }
 
 // discardTarget removes a file that a move has created. On a device, it erases the signatures that the move has
@@ -197,7 +204,8 @@ func signatureOf(ctx context.Context, device string) (string, error) {
 func (h *Host) discardTarget(ctx context.Context, path string) error {
 	_, err := onStorage(ctx, h, path, func() (string, error) {
 		if info, err := os.Stat(path); err == nil && info.Mode().Type() == fs.ModeDevice {
-			return storage.LocalShell(ctx, "wipefs --all "+cluster.ShellWord(path))
+			_, err := storage.LocalShell(ctx, "wipefs --all "+cluster.ShellWord(path))
+			return "", errors.Join(err, overwrite.Probe{Path: path}.Write(nil, 0))
 		}
 		return "", os.Remove(path)
 	})

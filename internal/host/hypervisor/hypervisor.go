@@ -65,11 +65,13 @@ type Host struct {
 	disks      diskWatch
 	shutdowns  shutdowns
 	refused    sync.Map // by VM name: the time at which disabling autostart last failed
+	validated  sync.Map // by VM name: the keys of the checkpoints that DropBrokenCheckpoints has found intact
 	broken     sync.Map // by VM name: the []vmrecord.Snapshot that DropBrokenCheckpoints last dropped
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil
 	poweredOff    func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
 	checkRivals   RivalCheck                                             // may be nil
+	proveTarget   func(context.Context, string, cluster.DiskMove) error  // may be nil
 	checkTarget   TargetCheck                                            // may be nil
 	watchTarget   TargetCheck                                            // may be nil
 

@@ -50,7 +50,7 @@ func storageOf(path string) (vmrecord.ImageStorage, error) {
 	return (&storage.Survey{Limit: never}).ImageStorage(context.Background(), path)
 }
 
-// checkNewestData returns an error if a VM would start on an outdated DRBD replica, or on a local file in the
+// checkNewestData returns an error if a VM would start on an outdated DRBD replica, on another device, or on a local file in the
 // place of a shared or replicated image. It returns those images that are missing, which a libvirt hook may supply.
 func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, images []domxml.Disk, from source) (missing []string, _ error) {
 	recorded, names := from.record.Storage, slices.Collect(maps.Keys(from.devices)) // bypassPools has renamed these
@@ -91,6 +91,6 @@ func (h *Host) checkSupplied(ctx context.Context, c *conn, svc conf.Service, ima
 	return true, nil
 }
 
-func withRemedy(svc conf.Service, oldCopy error) error {
-	return fmt.Errorf("%w; mount the storage, or, only if you have moved the disk there, run: %s", oldCopy, vmrecord.MovedCommand(svc.FullName()))
+func withRemedy(svc conf.Service, err error) error {
+	return fmt.Errorf("%w; %s", err, vmrecord.Remedy(svc.FullName(), err))
 }

@@ -141,6 +141,7 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 	}
 	h.nameVolumes(l, live, configured)
 	local.Disks = vmrecord.RunningDisks(live, configured, base.Disks)
+	h.markSlice(m.Name, live, local.Disks)
 	return local, live, nil
 }
 

@@ -126,7 +126,8 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	if m.Running {
 		return true, nil
 	}
-	h.recordStop(svc.Name, "") // clear the reason for the previous stop
+	h.recordStop(svc.Name, "")   // clear the reason for the previous stop
+	h.validated.Delete(svc.Name) // a restarted libvirtd can reuse the domain's ID
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
 		from.xml = definition // startXML needs the XML text to substitute the device paths

@@ -28,6 +28,7 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 		h.noteOnce(name, difference+"; starting the VM on the disks that it last ran on")
 	}
 	edited := domain.UseDevices(from.devices) || len(changed) > 0
+	edited = from.record.DropSlices(domain) || edited
 	if !from.transient {
 		if !edited {
 			return "", nil

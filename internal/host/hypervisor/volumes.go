@@ -21,7 +21,7 @@ import (
 const volumeTimeout = time.Minute
 
 // volumeState is a Host's state for logical volumes in shared volume groups. None of it has to survive a
-// restart: a leftover lock is taken over by the next node that needs it.
+// restart: the next node that needs a volume has this one release a leftover lock.
 type volumeState struct {
 	root  string // prefix for storage.HasVolumes; empty except in tests
 	shell storage.Shell
@@ -30,7 +30,8 @@ type volumeState struct {
 
 // vmVolumes serializes the volume operations of one VM.
 type vmVolumes struct {
-	busy    chan struct{} // used as a mutex that guards `devices`
+	busy    chan struct{} // used as a mutex that guards `devices` and `kept`
+	kept    error         // see KeptLocks
 	devices []blockDevice // last known devices; libvirt forgets a transient VM when it crashes
 	held    atomic.Bool   // this node is known to hold the locks that the running VM needs
 }
@@ -88,6 +89,8 @@ func (s *volumeState) resolve(ctx context.Context, devices []blockDevice) ([]vol
 	var uses []volumeUse
 	for _, d := range devices {
 		switch v, ok := all.Find(d.path); {
+		case !ok && err == nil:
+			err = storage.CheckListed(s.root, all, d.path)
 		case !ok:
 		case d.shared && v.CheckShareable() == nil:
 			uses = append(uses, volumeUse{v, storage.Shared})
@@ -178,7 +181,7 @@ func (h *Host) devicesBeforeStop(ctx context.Context, name string) []blockDevice
 
 // releaseVolumes deactivates the exclusive volumes of a stopped VM: the VM's last known devices and the
 // additional ones that the caller passes. A deactivation that takes longer than the given duration continues
-// in the background. A failure does not fail the stop, because the VM is off and a leftover lock is safe.
+// in the background. KeptLocks tells whether it has left a lock that no other node can take over.
 func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevice, wait time.Duration) {
 	vm := h.volumes.of(name)
 	if vm == nil {
@@ -196,8 +199,11 @@ func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevi
 		defer vm.unlock()
 		ctx, cancel := withLimit(context.WithoutCancel(ctx), volumeTimeout)
 		defer cancel()
-		uses, err := h.volumes.resolve(ctx, slices.Concat(vm.devices, more))
-		vm.devices = nil
+		devices := slices.Concat(vm.devices, more)
+		uses, err := h.volumes.resolve(ctx, devices)
+		if vm.devices, vm.kept = nil, nil; errors.Is(err, storage.ErrLockKept) {
+			vm.devices, vm.kept = devices, err
+		}
 		for i, u := range uses {
 			if u.mode == storage.Exclusive && slices.Index(uses, u) == i {
 				err = errors.Join(err, h.volumes.shell.Deactivate(ctx, u.Volume))
@@ -208,6 +214,19 @@ func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevi
 		}
 	}()
 	<-waiting.Done()
+}
+
+// KeptLocks returns an error if the last stop of a VM could not release a volume, because this node has lost its
+// storage. LVM commands that wait for DLM are no such error.
+func (h *Host) KeptLocks(ctx context.Context, name string) error {
+	ctx, cancel := withLimit(ctx, volumeTimeout)
+	defer cancel()
+	vm := h.volumes.of(name)
+	if vm == nil || vm.lock(ctx) != nil {
+		return nil
+	}
+	defer vm.unlock()
+	return vm.kept
 }
 
 // shareVolumes activates a VM's volumes on both nodes of a live migration. The caller must call unshare

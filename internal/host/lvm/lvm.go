@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/sys/proc"
 )
 
@@ -58,6 +59,18 @@ type Volume struct {
 }
 
 func (v Volume) String() string { return strings.TrimSuffix(v.Group+"/"+v.Name, "/") }
+
+// ID returns the identity that the volume's device has while it is active.
+func (v Volume) ID() blockdev.ID { return blockdev.VolumeID(v.uuid) }
+
+// mappedGroup matches the volume group in the name of a device-mapper device, where its hyphens are doubled.
+var mappedGroup = regexp.MustCompile(`^(?:[^-]|--)+`)
+
+// Locked reports whether a device is an active volume of a shared group. Unlike List, it does not read the storage.
+func Locked(root string, d blockdev.Device) bool {
+	v := Volume{Group: strings.ReplaceAll(mappedGroup.FindString(d.Attribute("dm/name")), "--", "-")}
+	return strings.HasPrefix(d.Attribute("dm/uuid"), "LVM-") && (exists(root+v.lockspace()) || exists(root+v.leaseDevice()))
+}
 
 func (v Volume) mapperName() string {
 	return strings.ReplaceAll(v.Group, "-", "--") + "-" + strings.ReplaceAll(v.Name, "-", "--")

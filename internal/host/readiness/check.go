@@ -277,8 +277,10 @@ func (c *vmCheck) use(targets ...Target) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range targets {
-		if !slices.ContainsFunc(c.uses, func(u Target) bool { return u.Need == t.Need }) {
+		if i := slices.IndexFunc(c.uses, func(u Target) bool { return u.Need == t.Need }); i < 0 {
 			c.uses = append(c.uses, t)
+		} else if t.Locked {
+			c.uses[i].Locked = true
 		}
 	}
 }

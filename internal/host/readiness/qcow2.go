@@ -12,7 +12,10 @@ import (
 
 // Qcow2 holds the backing file, its format and the external data file that a qcow2 header names. The header
 // is parsed here because one qemu-img process per disk is too expensive for a periodic check.
-type Qcow2 struct{ Backing, BackingFormat, DataFile string }
+type Qcow2 struct {
+	Backing, BackingFormat, DataFile string
+	Snapshots                        uint64 // the number of internal snapshots
+}
 
 const (
 	headerSize       = 8192 // covers the header, its extensions and a backing file name
@@ -60,7 +63,7 @@ func parseQcow2(b []byte) (Qcow2, error) {
 		}
 		return string(b[at : at+length])
 	}
-	image := Qcow2{Backing: text(binary.BigEndian.Uint64(b[8:]), u32(16))}
+	image := Qcow2{Backing: text(binary.BigEndian.Uint64(b[8:]), u32(16)), Snapshots: u32(60)}
 	at := uint64(72)
 	if version := u32(4); version >= 3 {
 		at = u32(100)

@@ -69,7 +69,7 @@ type Request struct {
 // Pinned returns the value of Request.Pinned for a configuration.
 func Pinned(c *conf.Config) (services []string) {
 	for _, svc := range c.Services {
-		if svc.VM != nil && len(AllowedNodes(c, svc.Domain)) == 1 {
+		if svc.VM != nil && len(c.AllowedNodes(svc.Domain)) == 1 {
 			services = append(services, svc.FullName())
 		}
 	}

@@ -139,6 +139,9 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, missingRemedy(d.Path())) {
 		return l
 	}
+	if l.Multipath != "" {
+		c.add(n, cluster.Caution, "virsh edit "+quote(c.svc.Name), "%s", storage.SinglePath(d.Path(), l.Multipath))
+	}
 	if l.Unshareable != nil {
 		c.add(n, cluster.MigrationBlocker, "lvs", "%v", l.Unshareable)
 	}
@@ -152,16 +155,19 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 	return l
 }
 
-// isOldCopy reports whether an image is a local file in the place of the shared one that the VM last used, and
+// isOldCopy reports whether an image is a local file or another device in the place of the shared one that the VM last used, and
 // if so records that as a problem.
 func (c *vmCheck) isOldCopy(name string, d domxml.Disk, l storage.Location) bool {
-	if l.ImageStorage().Kind != vmrecord.LocalStorage || c.ImageStorage == nil {
+	if mayDiffer := l.ImageStorage().Kind == vmrecord.LocalStorage || l.Device != ""; !mayDiffer || c.ImageStorage == nil {
 		return false
 	}
 	recorded, _ := cached(c, "places", c.svc.Name, func() (vmrecord.StorageMap, error) { return c.ImageStorage(c.svc), nil })
 	err := recorded.Check(name, l.ImageStorage())
 	if err != nil {
 		remedy := "findmnt -T " + quote(d.Path()) + " # mount the storage; if the disk was moved here: " + vmrecord.MovedCommand(quote(c.svc.FullName()))
+		if errors.As(err, new(vmrecord.OtherDevice)) {
+			remedy = "lsblk -s -o +WWN " + quote(d.Path()) + " # " + vmrecord.Remedy(quote(c.svc.FullName()), err)
+		}
 		c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, "%v", err)
 	}
 	return err != nil

@@ -17,6 +17,8 @@ type Start struct {
 	Objection string
 	// Rivals are the other services that have one of its disks.
 	Rivals []string
+	// Borrows is set if the Objection applies only while one of the Rivals is not disabled.
+	Borrows bool
 }
 
 // Examine compares a domain that libvirt is about to start with the managed VMs. It returns nil for an unrelated
@@ -41,6 +43,9 @@ func (g Guard) Examine(name, definition string) *Start {
 		if err := vmrecord.CheckFormer(domain, vms[i].Disks, vms[i].Former, diskuse.Resolve); err != nil {
 			start.Objection = fmt.Sprintf("%v; correct the definition, or disable the VM and run '%s'", err, vmrecord.ForgetCommand(start.Service))
 		}
+		if err := checkDevices(guest, vms[i]); err != nil {
+			start.Objection = err.Error()
+		}
 		return start
 	}
 	objection := func(service, what string) *Start {
@@ -50,7 +55,38 @@ func (g Guard) Examine(name, definition string) *Start {
 		return objection(vms[i].Service, "its UUID")
 	}
 	if len(rivals) > 0 {
-		return objection(rivals[0], "one of its disks")
+		start, conflicts := objection(rivals[0], "one of its disks"), guest.Conflicts()
+		corrupts := func(vm diskuse.VM) bool { return conflicts(vm.Only(func(i diskuse.Image) bool { return i.Backing })) }
+		start.Rivals, start.Borrows = rivals, !slices.ContainsFunc(vms, corrupts)
+		return start
 	}
 	return nil
+}
+
+// CheckArrival returns an error if a managed VM would migrate to other devices than its own.
+func (g Guard) CheckArrival(name, definition string) error {
+	vms := g.Managed()
+	domain, err := domxml.Parse(definition)
+	if i := slices.IndexFunc(vms, func(vm diskuse.VM) bool { return vm.Name == name }); i >= 0 && err == nil {
+		return checkDevices(diskuse.Of(domain, diskuse.Resolve), vms[i])
+	}
+	return nil
+}
+
+func checkDevices(guest, managed diskuse.VM) error {
+	for _, found := range guest.Images {
+		for _, recorded := range managed.Images {
+			if recorded.Guarded && recorded.Names[0] == found.Names[0] && recorded.Device.Differs(found.Device) {
+				err := vmrecord.OtherDevice{Image: found.Names[0], Recorded: recorded.Device, Found: found.Device}
+				return fmt.Errorf("%w; %s", err, vmrecord.Remedy(managed.Service, err))
+			}
+		}
+	}
+	return nil
+}
+
+// Managed returns the VMs in the index. There are none if the guard is off, or if the index is damaged.
+func (g Guard) Managed() []diskuse.VM {
+	vms, _ := g.readIndex()
+	return vms
 }

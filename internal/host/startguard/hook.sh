@@ -1,13 +1,19 @@
 #!/bin/sh
 # The start guard of Fangnetz; see cluster-vm(5). cmand rewrites or removes this file, according to
-# start_guard in cluster.conf. libvirt waits for this script, so the usual cases start no program.
+# start_guard in cluster.conf. libvirt waits for this script, so the usual cases do not run cmand.
 dir=@DIR@
 name=$1
 mark=$dir/incoming/$name
 
+# After a downgrade, cmand may not know this command. It then exits with 64.
+ask() {
+	[ -x @PROGRAM@ ] || return 0
+	@COMMAND@ guard "$@" -- "$name" >&2 || [ $? = 64 ]
+}
+
 decide() {
-	[ -x @PROGRAM@ ] || exit 0
-	exec @COMMAND@ guard hook "$@" -- "$name"
+	ask hook "$@"
+	exit
 }
 
 uptime() {
@@ -17,6 +23,10 @@ uptime() {
 
 case $2 in
 migrate)
+	definition=$(cat)
+	case $definition in
+	*"<source dev="* | *"<source file='/dev/"* | *"<source pool="*) printf '%s\n' "$definition" | ask arrival || exit ;;
+	esac
 	# libvirt next calls "prepare", which does not tell a migration from a start.
 	[ -d "$dir/incoming" ] || mkdir -p "$dir/incoming"
 	uptime

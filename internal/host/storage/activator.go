@@ -2,11 +2,13 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"fangnetz/internal/host/lvm"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // Shell runs a script on this or another node. Only the local Shell has to return the script's output.
@@ -47,6 +49,18 @@ func Volumes(ctx context.Context, root string, local Shell, paths []string) (lvm
 	}
 	return local.List(ctx)
 }
+
+// CheckListed returns an error if a path names an active shared volume that is not among those that LVM has listed.
+func CheckListed(root string, listed lvm.Volumes, path string) error {
+	device := blockdev.Named(root, path)
+	if lvm.Locked(root, device) && !slices.ContainsFunc(listed, func(v Volume) bool { return v.ID() == device.ID() }) {
+		return fmt.Errorf("%s %w", path, ErrLockKept)
+	}
+	return nil
+}
+
+// ErrLockKept means that this node can neither use a volume nor release it for another node.
+var ErrLockKept = errors.New("stays locked by this node, which cannot read its volume group; repair the storage, or reboot the node")
 
 // CheckShareable lists the volumes again and returns an error if v must not be active on two nodes. The
 // result stays valid while the volume is active in Shared mode.

@@ -24,7 +24,7 @@ func TestProbeLeavesCachedImagesAlone(t *testing.T) {
 		os.WriteFile(run+"/vm.pid", fmt.Append(nil, os.Getpid()), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	target := Target{cluster.Need{Kind: cluster.NeedMount, Name: table.Of(dir).Point}, "file", image}
+	target := Target{Need: cluster.Need{Kind: cluster.NeedMount, Name: table.Of(dir).Point}, Driver: "file", Path: image}
 	watcher, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // driver handles one kind of VM storage. It makes no cluster decisions.
@@ -31,6 +32,8 @@ type Target struct {
 	Need   cluster.Need
 	Driver string `json:",omitempty"` // empty if the target is not storage
 	Path   string `json:",omitempty"` // the path or address that the probe accesses
+	// Locked is set if the disk is a shared logical volume on the target. LVM must read the target to release its lock.
+	Locked bool `json:",omitempty"`
 }
 
 // String names the target in a message.
@@ -63,6 +66,10 @@ type Location struct {
 	Local string
 	// Unshareable is the reason why two nodes cannot have the disk open during a live migration, or nil.
 	Unshareable error
+	// Device is the identity of a block device, also of a logical volume that is not active.
+	Device blockdev.ID
+	// Multipath is the map that the disk bypasses, because it names one of its paths.
+	Multipath string
 }
 
 // Outage is the error for a target that is known not to work.

@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // drbdDriver probes the DRBD devices that other drivers find below their disks. It reads DRBD's state instead
@@ -34,17 +35,17 @@ func (drbdDriver) probe(ctx context.Context, _ string, t Target) error {
 	return err
 }
 
-// replicas returns the DRBD devices at or below a device.
-func (d blockDevice) replicas() (all []Target) {
-	switch path := "/dev/" + d.name(); {
+// replicasOf returns the DRBD devices at or below a device.
+func replicasOf(d blockdev.Device) (all []Target) {
+	switch path := "/dev/" + d.Name(); {
 	case d == "":
-	case d.attribute("partition") != "":
-		return blockDevice(filepath.Dir(string(d))).replicas()
-	case strings.HasPrefix(d.name(), "drbd"):
+	case d.Attribute("partition") != "":
+		return replicasOf(blockdev.Device(filepath.Dir(string(d))))
+	case strings.HasPrefix(d.Name(), "drbd"):
 		return []Target{{Need: cluster.Need{Kind: cluster.NeedReplica, Name: path}, Driver: "drbd", Path: path}}
 	default:
-		for _, b := range d.slaves() {
-			all = append(all, b.replicas()...)
+		for _, b := range d.Slaves() {
+			all = append(all, replicasOf(b)...)
 		}
 	}
 	return all
@@ -117,9 +118,9 @@ func FindReplicas(ctx context.Context, paths []string) (all Replicas) {
 	for _, path := range paths {
 		d, ok := s.device(ctx, path)
 		if !ok {
-			d = deviceNumbered(s.Root, s.lookUp(ctx, path).mount.Number)
+			d = blockdev.Numbered(s.Root, s.lookUp(ctx, path).mount.Number)
 		}
-		all = append(all, d.replicas()...)
+		all = append(all, replicasOf(d)...)
 	}
 	return all
 }

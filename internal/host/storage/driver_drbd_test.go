@@ -13,7 +13,7 @@ func TestReplicasBelowDevices(t *testing.T) {
 	_, devices := sysfs(t, []string{"pci0/ata1/sda"}, []string{"virtual/drbd0", "", "", "sda"},
 		[]string{"virtual/dm-0", "CRYPT-a", "secret", "drbd0"}, []string{"virtual/dm-1", "LVM-a", "vg-vm", "dm-0", "sda"})
 	for name, want := range map[string]string{"sda": "[]", "drbd0": "[DRBD device /dev/drbd0]", "dm-1": "[DRBD device /dev/drbd0]"} {
-		if got := fmt.Sprint(devices[name].replicas()); got != want {
+		if got := fmt.Sprint(replicasOf(devices[name])); got != want {
 			t.Errorf("the replicas of %s are %s; want %s", name, got, want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/sys/mounts"
 )
 
@@ -24,7 +25,7 @@ func (fileDriver) name() string { return "file" }
 
 // mountTarget returns the target for a mount. sample is a file on the mount that the probe may read.
 func mountTarget(m mounts.Mount, sample string, writable bool) Target {
-	return Target{cluster.Need{Kind: cluster.NeedMount, Name: m.Point, ReadOnly: !writable}, "file", sample}
+	return Target{Need: cluster.Need{Kind: cluster.NeedMount, Name: m.Point, ReadOnly: !writable}, Driver: "file", Path: sample}
 }
 
 // localFileSystems are the file system types that only one host can mount at a time.
@@ -42,7 +43,7 @@ func (fileDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locatio
 	if missing || special || file.mount.Point == "" {
 		return l, true
 	}
-	l.Targets = append([]Target{mountTarget(file.mount, file.path, d.Writable())}, deviceNumbered(s.Root, file.mount.Number).replicas()...)
+	l.Targets = append([]Target{mountTarget(file.mount, file.path, d.Writable())}, replicasOf(blockdev.Numbered(s.Root, file.mount.Number))...)
 	if outage, ok := errors.AsType[*Outage](file.err); ok {
 		l.Err = &Outage{l.Targets[0], outage.Severity, outage.Reason}
 	}
@@ -135,7 +136,7 @@ func IsReadOnly(m mounts.Mount) bool {
 func probeClustered(ctx context.Context, root string, t Target, m mounts.Mount) error {
 	dirs, _ := filepath.Glob(root + "/sys/fs/gfs2/*")
 	for _, dir := range dirs {
-		if fs := blockDevice(dir); fs.attribute("id") == m.Number && fs.attribute("withdraw") == "1" {
+		if fs := blockdev.Device(dir); fs.Attribute("id") == m.Number && fs.Attribute("withdraw") == "1" {
 			return &Outage{t, cluster.Failing, "has withdrawn after an error"}
 		}
 	}
@@ -144,7 +145,7 @@ func probeClustered(ctx context.Context, root string, t Target, m mounts.Mount) 
 
 // probeDevices probes the block devices below a file system, if it has any.
 func probeDevices(ctx context.Context, root string, t Target, m mounts.Mount) error {
-	for _, device := range deviceNumbered(root, m.Number).targets(root) {
+	for _, device := range targetsOf(blockdev.Numbered(root, m.Number), root) {
 		if outage, failed := errors.AsType[*Outage](blockDriver{}.probe(ctx, root, device)); failed {
 			return &Outage{t, outage.Severity, "is on " + device.String() + ", which " + outage.Reason}
 		}

@@ -28,23 +28,31 @@ func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location
 	v, ok := all.Find(d.Path())
 	switch {
 	case err != nil && active:
-		return Location{Targets: here.Targets, Unshareable: err}, true
+		return Location{Targets: here.Targets, Device: here.Device, Unshareable: err}, true
 	case err != nil:
 		return Location{Err: err}, true
 	case !ok:
 		return Location{}, false
 	case active:
-		return Location{Targets: here.Targets, Unshareable: v.CheckShareable()}, true
+		return Location{Targets: locked(here.Targets), Device: here.Device, Unshareable: v.CheckShareable()}, true
 	}
 	layout, err := once(s, "pvs", func() (lvm.Layout, error) {
 		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Layout, error) { return lvm.Local.Layout(ctx) })
 	})
-	l := Location{Err: err, Unshareable: v.CheckShareable()}
+	l := Location{Err: err, Device: v.ID(), Unshareable: v.CheckShareable()}
 	for _, device := range layout.Devices(v) {
 		below, _ := blockDriver{}.locate(ctx, s, domxml.Disk{Source: domxml.Source{Dev: device}})
-		l.Targets = append(l.Targets, below.Targets...)
+		l.Targets = append(l.Targets, locked(below.Targets)...)
 	}
 	return l, true
+}
+
+// locked marks the targets of a shared logical volume.
+func locked(targets []Target) []Target {
+	for i := range targets {
+		targets[i].Locked = true
+	}
+	return targets
 }
 
 func (s *Survey) logicalVolumes(ctx context.Context) (lvm.Volumes, error) {

@@ -35,7 +35,7 @@ func Servers(d domxml.Disk) (all []Target) {
 			addresses = append(addresses, net.JoinHostPort(h.Name, port))
 		}
 		if h.Name != "" && len(ports) > 0 {
-			all = append(all, Target{cluster.Need{Kind: cluster.NeedServer, Name: name + " (" + d.Source.Protocol + ")"}, "network", strings.Join(addresses, " ")})
+			all = append(all, Target{Need: cluster.Need{Kind: cluster.NeedServer, Name: name + " (" + d.Source.Protocol + ")"}, Driver: "network", Path: strings.Join(addresses, " ")})
 		}
 	}
 	return all
@@ -51,7 +51,7 @@ func (networkDriver) locate(_ context.Context, _ *Survey, d domxml.Disk) (Locati
 	}
 	slices.Sort(names)
 	need := cluster.Need{Kind: cluster.NeedServer, Name: strings.Join(names, " or ")}
-	return Location{Targets: []Target{{need, "network", strings.Join(addresses, " ")}}}, true
+	return Location{Targets: []Target{{Need: need, Driver: "network", Path: strings.Join(addresses, " ")}}}, true
 }
 
 const (

@@ -14,14 +14,15 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // sysfs builds block devices. Each is given as its directory, device mapper UUID and name, and slaves.
-func sysfs(t *testing.T, devices ...[]string) (root string, byName map[string]blockDevice) {
-	root, byName = t.TempDir(), map[string]blockDevice{}
+func sysfs(t *testing.T, devices ...[]string) (root string, byName map[string]blockdev.Device) {
+	root, byName = t.TempDir(), map[string]blockdev.Device{}
 	for _, d := range devices {
 		dir := root + "/sys/devices/" + d[0]
-		byName[filepath.Base(dir)] = blockDevice(dir)
+		byName[filepath.Base(dir)] = blockdev.Device(dir)
 		err := errors.Join(os.MkdirAll(dir+"/dm", 0o700), os.MkdirAll(dir+"/slaves", 0o700), os.MkdirAll(root+"/dev", 0o700),
 			os.WriteFile(root+"/dev/"+filepath.Base(dir), nil, 0o600))
 		if strings.HasSuffix(dir, "a2") {
@@ -52,7 +53,7 @@ func TestBlockDevices(t *testing.T) {
 		"nvme0n1": "true [device /dev/nvme0n1]", "nvme1n1": "false [device /dev/nvme1n1]",
 		"dm-3": "false [device /dev/mapper/san device /dev/sda]", "dm-5": "true [device /dev/mapper/vg-r]", "dm-6": "false []",
 	} {
-		if got := fmt.Sprint(devices[name].isLocal(devices["dm-0"]), devices[name].targets(root)); got != want {
+		if got := fmt.Sprint(isLocal(devices[name], devices["dm-0"]), targetsOf(devices[name], root)); got != want {
 			t.Errorf("%s: local and targets are %s; want %s", name, got, want)
 		}
 	}
@@ -113,11 +114,11 @@ func TestBlockID(t *testing.T) {
 		if err := os.Symlink("../../devices/"+tc[0], filepath.Join(root, "sys/dev/block", "8:"+string(rune('0'+minor)))); err != nil {
 			t.Fatal(err)
 		}
-		if got := deviceNumbered(root, fmt.Sprint("8:", minor)).id(); got != tc[1] {
+		if got := blockdev.Numbered(root, fmt.Sprint("8:", minor)).ID(); string(got) != tc[1] {
 			t.Errorf("the ID of %s = %q; want %q", tc[0], got, tc[1])
 		}
 	}
-	if got := deviceNumbered(root, "9:9").id(); got != "" {
+	if got := blockdev.Numbered(root, "9:9").ID(); got != "" {
 		t.Errorf("the ID of nothing = %q", got)
 	}
 }

@@ -13,12 +13,12 @@ import (
 // ImageStorage returns the kind of storage that holds a disk. It is zero if the disk does not exist on this node.
 func (l Location) ImageStorage() (p vmrecord.ImageStorage) {
 	replicated := slices.ContainsFunc(l.Targets, func(t Target) bool { return t.Need.Kind == cluster.NeedReplica })
-	switch {
+	switch p.Device = l.Device; {
 	case replicated:
 		p.Kind = vmrecord.ReplicatedStorage
 	case l.Local != "":
-		return vmrecord.ImageStorage{Kind: vmrecord.LocalStorage}
-	case len(l.Targets) > 0:
+		return vmrecord.ImageStorage{Kind: vmrecord.LocalStorage, Device: l.Device}
+	case len(l.Targets) > 0 || l.Device != "":
 		p.Kind = vmrecord.SharedStorage
 	}
 	if len(l.Targets) > 0 && l.Targets[0].Need.Kind == cluster.NeedMount {

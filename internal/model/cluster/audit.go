@@ -54,6 +54,7 @@ const (
 	DefectWatchdog     DefectKind = "watchdog"
 	DefectWatchdogTest DefectKind = "watchdog_test" // the device has not reset its node in time
 	DefectMigration    DefectKind = "migration"
+	DefectStoragePath  DefectKind = "storage_path"
 )
 
 // NoWatchdog is the text of a DefectWatchdog.

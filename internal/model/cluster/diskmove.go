@@ -61,11 +61,3 @@ type DiskMoveEnd struct {
 
 // ErrDiskUnrecorded means that a VM has switched to an image that its stored record does not name yet.
 var ErrDiskUnrecorded = errors.New("the VM record does not name the new image yet")
-
-// DiskTarget is what one node finds at the target of a disk move.
-type DiskTarget struct {
-	Exists, IsDevice bool
-	Size             uint64 // of a device, in bytes; 0 if it cannot be opened
-	Device           string // as in DiskMove
-	User             string // describes what uses the device, or what is on it
-}

@@ -93,15 +93,21 @@ type NodeHealth struct {
 	Passthrough []string `json:",omitempty"`
 	// Services has an entry for each <service> that the node has checked.
 	Services map[string]ServiceFacts `json:",omitempty" since:"14"`
+	// Locked lists the VMs whose locks the node could not release, because the storage of their volumes fails. It is sorted.
+	Locked []string `json:",omitempty" since:"14"`
+	// Rivals has, for each VM with a disk that is not its own, the other services that use that disk.
+	Rivals map[string][]string `json:",omitempty" since:"14"`
+	// Degraded lists the multipath devices that have lost some of their paths.
+	Degraded []string `json:",omitempty" since:"14"`
 }
 
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
 func IsTree(service string) bool { return strings.HasPrefix(service, "service:") }
 
-// OfVMs returns the report without what concerns <service>s, for protocol 13.
-func (h NodeHealth) OfVMs() NodeHealth {
+// Protocol13 returns the part of the report that release 0.6 knows.
+func (h NodeHealth) Protocol13() NodeHealth {
 	h.Problems = slices.DeleteFunc(slices.Clone(h.Problems), func(p Problem) bool { return slices.ContainsFunc(p.Services, IsTree) })
-	h.Services = nil
+	h.Services, h.Locked, h.Rivals, h.Degraded = nil, nil, nil, nil
 	return h
 }
 
@@ -116,7 +122,8 @@ func CPUWarning(from, to string) string {
 // Equal reports whether two reports are identical.
 func (h NodeHealth) Equal(other NodeHealth) bool {
 	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
-	return sameCPU && h.Hooks == other.Hooks && maps.Equal(h.Services, other.Services) && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
+	sameDisks := slices.Equal(h.Locked, other.Locked) && slices.Equal(h.Degraded, other.Degraded) && maps.EqualFunc(h.Rivals, other.Rivals, slices.Equal)
+	return sameCPU && sameDisks && h.Hooks == other.Hooks && maps.Equal(h.Services, other.Services) && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
 		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
 	})
 }

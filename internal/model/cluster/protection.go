@@ -85,7 +85,7 @@ func (p Protection) Summary() string {
 	case len(p.Risks) > 0:
 		return fmt.Sprintf("At risk if a node fails: %d of %s.", len(p.Unprotected()), Plural(p.Services, "started service"))
 	case len(p.Defects) > 0:
-		return "Fencing or migration has " + Plural(len(p.Defects), "known defect") + "."
+		return "Fencing, migration or storage has " + Plural(len(p.Defects), "known defect") + "."
 	case len(p.Pinned) > 0:
 		return "No started service is at risk except " + Abbreviate(p.Pinned) + ", which can run on one node only."
 	case len(p.Unproven) > 0:

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -296,4 +297,18 @@ func (c *Config) Service(full string) *Service {
 		}
 	}
 	return nil
+}
+
+// AllowedNodes returns the nodes on which a service in a failover domain may run: the
+// members of a restricted domain, otherwise all nodes.
+func (c *Config) AllowedNodes(domain string) []cluster.NodeID {
+	at := slices.IndexFunc(c.Domains, func(d FailoverDomain) bool { return domain != "" && strings.EqualFold(d.Name, domain) })
+	restricted := at >= 0 && c.Domains[at].Restricted
+	var nodes []cluster.NodeID
+	for _, n := range c.Nodes {
+		if !restricted || slices.ContainsFunc(c.Domains[at].Members, func(m DomainMember) bool { return m.Node == n.Name }) {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	return nodes
 }

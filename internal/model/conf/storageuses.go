@@ -1,15 +1,13 @@
-package witness
+package conf
 
 import (
 	"path"
 	"slices"
 	"strings"
-
-	"fangnetz/internal/model/conf"
 )
 
-// Uses lists the storage that a cluster manages or fences, which therefore cannot hold its witness.
-type Uses struct {
+// StorageUses lists the storage that a cluster manages or fences.
+type StorageUses struct {
 	Mounts    []string // mount points of file system resources
 	Devices   []string // devices of file system resources
 	Groups    []string // volume groups of <lvm> resources
@@ -20,19 +18,19 @@ type Uses struct {
 	ReservesShared bool
 }
 
-// UsesOf reads the uses from a cluster.conf.
-func UsesOf(text []byte) (u Uses) {
-	editor, err := conf.Edit("cluster.conf", text)
+// StorageUsesOf reads the uses from a cluster.conf.
+func StorageUsesOf(text []byte) (u StorageUses) {
+	editor, err := Edit("cluster.conf", text)
 	if err != nil {
 		return u
 	}
-	add := func(list *[]string, e conf.Element, key string) {
+	add := func(list *[]string, e Element, key string) {
 		if value, _ := e.Attr(key); value != "" {
 			*list = append(*list, strings.TrimSpace(value))
 		}
 	}
 	var reserving []string // names of fence devices
-	editor.Root().Walk(func(e conf.Element) {
+	editor.Root().Walk(func(e Element) {
 		switch agent, _ := e.Attr("agent"); e.Name() {
 		case "fs", "clusterfs", "netfs", "bind-mount":
 			add(&u.Mounts, e, "mountpoint")
@@ -42,14 +40,14 @@ func UsesOf(text []byte) (u Uses) {
 		case "ip":
 			add(&u.Addresses, e, "address")
 		case "fencedevice":
-			if base := path.Base(agent); conf.UsesReservations(base) {
+			if base := path.Base(agent); UsesReservations(base) {
 				add(&reserving, e, "name")
 			}
 		}
 	})
 	for _, device := range reserving {
 		var lists []string
-		editor.Root().Walk(func(e conf.Element) {
+		editor.Root().Walk(func(e Element) {
 			if name, _ := e.Attr("name"); name == device && (e.Name() == "device" || e.Name() == "fencedevice") {
 				add(&lists, e, "devices")
 			}
@@ -60,7 +58,8 @@ func UsesOf(text []byte) (u Uses) {
 	return u
 }
 
-func (u Uses) hasAddress(address string) bool {
+// HasAddress reports whether an <ip> resource has an address.
+func (u StorageUses) HasAddress(address string) bool {
 	return slices.ContainsFunc(u.Addresses, func(a string) bool {
 		a, _, _ = strings.Cut(a, "/")
 		return a == address

@@ -59,6 +59,27 @@ func ImageXML(path, imageFormat string, isDevice bool, limit uint64) string {
 	return format(disk)
 }
 
+// HasSlice reports whether the definition uses only the beginning of a device, as with the limit of ImageXML.
+func (d *Document) HasSlice(device string) bool { return d.slicedSource(device) != nil }
+
+// DropSlice removes that limit, and reports whether there was one.
+func (d *Document) DropSlice(device string) bool {
+	source := d.slicedSource(device)
+	if source != nil {
+		removeChildren(source, "slices")
+	}
+	return source != nil
+}
+
+func (d *Document) slicedSource(device string) *etree.Element {
+	for _, slice := range d.root.FindElements("devices/disk//source/slices/slice[@offset='0']") {
+		if source := slice.Parent().Parent(); source.SelectAttrValue("dev", "") == device {
+			return source
+		}
+	}
+	return nil
+}
+
 // SplitCheckpoint returns, for each disk with a bitmap, a <domaincheckpoint> that covers only that disk.
 func SplitCheckpoint(checkpoint string) (parts []string) {
 	root, err := parseElement(checkpoint)

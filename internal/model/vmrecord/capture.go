@@ -58,6 +58,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		// Do nothing: the cluster does not know yet that the VM runs only here, or this node lacks the newest
 		// generation.
 	case role.Editable && k.edited(svc, local, base):
+		k.learnDevices(ctx, svc, &local.Record)
 		change, err = k.captureEdit(svc, local, base)
 	case role.Disabled && role.Editable && role.HolderAbsent && stored.hasTemporaryDisks():
 		var payload []byte

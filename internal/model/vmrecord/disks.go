@@ -15,6 +15,10 @@ type Disk struct {
 	// Outdated is the image that the definition still names although the running VM has switched to Source.
 	// That happens, for example, after a snapshot of a VM that was started from an XML file.
 	Outdated string `json:",omitempty"`
+	// Reverted is set if the definition names Outdated because of an edit, and not for lack of one.
+	Reverted bool `json:",omitempty"`
+	// Sliced is the device that a disk move has limited to the size of the old image, until the VM's next start.
+	Sliced string `json:",omitempty"`
 	// Hotplugged is set for a disk that was attached without changing the definition.
 	Hotplugged bool `json:",omitempty"`
 	// Defined is set if a Hotplugged disk is in another node's XML file, and is missing only from this
@@ -57,7 +61,10 @@ func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 			d.Hotplugged, d.Defined = before.Target == "" || before.Hotplugged, before.Defined
 		case image == d.Source:
 		case image == before.Source, image == before.Outdated, slices.Contains(d.Backing, image):
-			d.Outdated = image
+			d.Outdated, d.Reverted = image, before.Reverted && image == before.Outdated
+		}
+		if before.Sliced != "" && live.HasSlice(before.Sliced) {
+			d.Sliced = before.Sliced
 		}
 		disks = append(disks, d)
 	}
@@ -138,4 +145,23 @@ func ApplyDisks(domain *domxml.Document, disks []Disk, resolve Resolver) (change
 		}
 	}
 	return changed, nil
+}
+
+// DropSlices lets the disks of a definition use the whole of the devices to which they were moved. It reports
+// whether it has changed the definition.
+func (r Record) DropSlices(domain *domxml.Document) (changed bool) {
+	for _, d := range r.Disks {
+		changed = d.Sliced != "" && domain.DropSlice(d.Sliced) || changed
+	}
+	return changed
+}
+
+// WithoutSlices applies DropSlices to the record's own definition.
+func (r Record) WithoutSlices() Record {
+	if slices.ContainsFunc(r.Disks, func(d Disk) bool { return d.Sliced != "" }) {
+		if domain, err := domxml.Open(r.Definition); err == nil && r.DropSlices(domain) {
+			r.Definition = domain.String()
+		}
+	}
+	return r
 }

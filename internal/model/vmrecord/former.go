@@ -1,9 +1,13 @@
 package vmrecord
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
 )
 
@@ -39,9 +43,55 @@ func (r Record) avoidingFormer() Record {
 	for i, d := range r.Disks {
 		if image := named[d.Target]; slices.Contains(r.File.Former, image) && !slices.Contains(d.Backing, image) {
 			r.Disks[i].Outdated, r.Disks[i].Hotplugged = image, false
+			r.Disks[i].Reverted = d.Reverted || d.Outdated != image
 		}
 	}
 	return r
+}
+
+// Replaced returns the disks for which a start uses another image than the definition names.
+func (r Record) Replaced() []Disk {
+	return slices.DeleteFunc(slices.Clone(r.Disks), func(d Disk) bool {
+		return d.Outdated == "" || !slices.Contains(slices.Collect(maps.Values(r.namedImages())), d.Outdated)
+	})
+}
+
+// CheckEdits returns an error if a start would overrule an edit that names a former image. The administrator who
+// has asked for that start might then delete the image that is in use.
+func (r Record) CheckEdits(service string) error {
+	for _, d := range r.Replaced() {
+		if d.Reverted {
+			return fmt.Errorf("the definition names %s as disk %s, but the VM last ran on %s; name that image, or disable the VM and accept the other with '%s'",
+				d.Outdated, d.Target, d.Source, ForgetCommand(service))
+		}
+	}
+	return nil
+}
+
+// CheckRestart returns the error with which the record would refuse a requested start of a VM that runs on this
+// node. It ignores what cannot be read. The devices count only if the VM is to start `here`.
+func (k Keeper) CheckRestart(ctx context.Context, svc conf.Service, here bool) error {
+	r, _ := k.forFile(ctx, svc, k.newest(&svc))
+	if local, err := k.read(ctx, svc, r); err == nil && local.Running && !local.InTransition {
+		r = local.Record
+	}
+	file, _ := k.Host.DefinitionFile(ctx, svc)
+	domain, err := domxml.Open(cmp.Or(file.Text, r.Definition))
+	if err != nil || r.File.Other {
+		return nil
+	}
+	if _, err := r.Apply(domain, Unresolved); err != nil {
+		return fmt.Errorf("%w; correct the definition, or disable the VM and run '%s'", err, ForgetCommand(svc.FullName()))
+	}
+	for _, d := range domain.Images() {
+		if here && r.Storage.Guarded(d.Image()) {
+			found, _ := k.Host.Locate(ctx, svc, d.Image())
+			if err := r.Storage.Check(d.Image(), found); err != nil {
+				return fmt.Errorf("%w; %s", err, Remedy(svc.FullName(), err))
+			}
+		}
+	}
+	return r.CheckEdits(svc.FullName())
 }
 
 // CheckFormer returns an error if a domain has a former image in the place of one that the VM last ran on, under

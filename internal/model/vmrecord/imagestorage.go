@@ -2,11 +2,14 @@ package vmrecord
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // Kind is the kind of storage that holds a disk image. The empty value means that it is unknown.
@@ -23,6 +26,8 @@ const (
 type ImageStorage struct {
 	Kind  Kind
 	Mount string `json:",omitempty"` // the mount point of the file system; empty for a device or a network disk
+	// Device is the identity of a block device. Releases before 0.7 do not write it.
+	Device blockdev.ID `json:",omitempty"`
 }
 
 // spansNodes reports whether the storage is known to be shared or replicated.
@@ -32,7 +37,8 @@ func (p ImageStorage) spansNodes() bool {
 
 // StorageMap holds the storage of the images that a VM has written to, by image name. An image that was once on
 // shared or replicated storage keeps that place until an administrator says that it has moved. No observation
-// changes it, because a path leads to a hidden local file whenever its file system is not mounted.
+// changes it, because a path leads to a hidden local file whenever its file system is not mounted, and
+// the name of a device can mean another one on each node and in each boot.
 type StorageMap map[string]ImageStorage
 
 // Guarded reports whether a local file in the place of an image would be an old copy.
@@ -51,20 +57,43 @@ func (e OldCopy) Error() string {
 	return fmt.Sprintf("the %s file system %s is not mounted, so disk %s is an old local copy", e.Recorded.Kind, e.Recorded.Mount, e.Image)
 }
 
-// Check returns an OldCopy error if an image that was found at a place lacks the VM's latest writes.
+// OtherDevice is the error for a name that leads to another block device than the VM's.
+type OtherDevice struct {
+	Image           string
+	Recorded, Found blockdev.ID
+}
+
+func (e OtherDevice) Error() string {
+	return fmt.Sprintf("disk %s is another device (%s) than the VM's (%s)", e.Image, e.Found, e.Recorded)
+}
+
+// Remedy returns the advice for an error of StorageMap.Check.
+func Remedy(service string, err error) string {
+	if errors.As(err, new(OtherDevice)) {
+		return "use a name in /dev/disk/by-id, or, only if you have replaced the device, run here: " + MovedCommand(service)
+	}
+	return "mount the storage, or, only if you have moved the disk there, run: " + MovedCommand(service)
+}
+
+// Check returns an OldCopy or OtherDevice error if an image that was found at a place lacks the VM's latest writes.
 func (ps StorageMap) Check(image string, found ImageStorage) error {
-	if ps.Guarded(image) && found.Kind == LocalStorage {
-		return OldCopy{image, ps[image]}
+	switch recorded := ps[image]; {
+	case !recorded.spansNodes():
+	case recorded.Device.Differs(found.Device):
+		return OtherDevice{image, recorded.Device, found.Device}
+	case found.Kind == LocalStorage:
+		return OldCopy{image, recorded}
 	}
 	return nil
 }
 
-// MovedCommand returns the commands with which an administrator says that a VM's disks were moved to local storage.
+// MovedCommand returns the commands with which an administrator says that a VM's disks were moved to local storage,
+// or that its devices were replaced.
 func MovedCommand(service string) string {
 	return fmt.Sprintf("clusvcadm -d %s; cmand record restore --moved-disks %[1]s current; clusvcadm -e %[1]s", service)
 }
 
-// learnStorage adds the places of the VM's disks to local.Places. For a running VM, it drops the images that
+// learnStorage adds the places of the VM's disks to local.Storage. For a running VM, it drops the images that
 // the VM no longer uses. It reports false if some storage did not respond.
 func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, fileTime)
@@ -72,8 +101,10 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 	storage, complete := StorageMap{}, true
 	maps.Copy(storage, local.Storage)
 	if local.Running {
+		devices := local.devices()
 		maps.DeleteFunc(storage, func(image string, _ ImageStorage) bool {
-			return !slices.ContainsFunc(local.Disks, func(d Disk) bool { return d.Source == image || slices.Contains(d.Backing, image) })
+			uses := func(d Disk) bool { return d.Source == image || slices.Contains(d.Backing, image) }
+			return !slices.ContainsFunc(local.Disks, uses) && !slices.Contains(devices, image)
 		})
 	}
 	for _, d := range local.Disks {
@@ -87,7 +118,47 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 		}
 	}
 	local.Storage = storage
+	k.learnDevices(ctx, svc, &local.Record)
 	return complete
+}
+
+// devices returns the images that may be block devices. It includes those on which the VM has yet to run, because its
+// first start can be on another node.
+func (r Record) devices() (images []string) {
+	inDev := func(image string) bool { return strings.HasPrefix(image, "/dev/") }
+	for _, d := range r.Disks {
+		if place := r.Storage[d.Source]; inDev(d.Source) || place.spansNodes() && place.Mount == "" {
+			images = append(images, d.Source)
+		}
+		images = append(images, slices.DeleteFunc(slices.Clone(d.Backing), func(image string) bool { return !inDev(image) })...)
+	}
+	if strings.Contains(r.Definition, "/dev/") || r.File.Named != nil {
+		for _, image := range slices.Sorted(maps.Values(r.namedImages())) {
+			if inDev(image) {
+				images = append(images, image)
+			}
+		}
+	}
+	return images
+}
+
+// learnDevices adds the identities that a record lacks, as this node sees them. It never replaces one.
+func (k Keeper) learnDevices(ctx context.Context, svc conf.Service, r *Record) {
+	if svc.Domain != "" && !slices.Contains(k.Conf.AllowedNodes(svc.Domain), k.Store.local) {
+		return
+	}
+	storage := StorageMap{}
+	maps.Copy(storage, r.Storage)
+	for _, image := range r.devices() {
+		if storage[image].Device != "" {
+			continue
+		}
+		// The next refresh repeats a lookup that fails.
+		if found, _ := k.Host.Locate(ctx, svc, image); found.Device != "" && storage.Check(image, found) == nil {
+			storage[image] = found
+		}
+	}
+	r.Storage = storage
 }
 
 // StorageOnly returns a record that holds nothing but the places of this node's newest record of a VM. A start

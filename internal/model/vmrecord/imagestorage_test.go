@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-var onShare, onLocalDisk = ImageStorage{SharedStorage, "/images"}, ImageStorage{Kind: LocalStorage}
+var onShare, onLocalDisk = ImageStorage{Kind: SharedStorage, Mount: "/images"}, ImageStorage{Kind: LocalStorage}
 
 // locatingHost finds every image at one place.
 type locatingHost struct {
@@ -78,10 +78,36 @@ func TestRestoreKeepsPlaces(t *testing.T) {
 	k, _, svc := newKeeper(t, Record{})
 	put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1}, Record{Storage: StorageMap{"/base": onShare}})
 	for _, forget := range []Forget{{}, {Disks: true}, {Storage: true}} {
-		payload, err := k.Restore(&svc, Current, forget)
+		payload, err := k.Restore(t.Context(), &svc, Current, forget)
 		must(t, err)
 		if r, err := Decode(payload); err != nil || r.Storage.Guarded("/base") == forget.Storage {
 			t.Errorf("%+v: %v, %v", forget, r.Storage, err)
+		}
+	}
+}
+
+func TestRecordKeepsTheFirstIdentity(t *testing.T) {
+	const lun = "/dev/mapper/mpathc"
+	unknown, first, second := ImageStorage{Kind: SharedStorage}, ImageStorage{Kind: SharedStorage, Device: "31"}, ImageStorage{Kind: SharedStorage, Device: "32"}
+	for name, c := range map[string]struct {
+		before, found, want ImageStorage
+		refused             bool
+	}{
+		"a VM that has never run": {ImageStorage{}, first, first, false},
+		"a record of release 0.6": {unknown, first, first, false},
+		"another device":          {first, second, first, true},
+		"no identity here":        {first, unknown, first, false},
+		"a local disk":            {unknown, ImageStorage{Kind: LocalStorage, Device: "32"}, unknown, true},
+	} {
+		k, host, svc := newKeeper(t, Record{UUID: "u", Definition: "<domain><devices><disk><source dev='" + lun + "'/><target dev='vda'/></disk></devices></domain>"})
+		k.Host = locatingHost{stubHost: host, found: c.found}
+		v := put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}, Record{UUID: "u", Definition: "d", Storage: StorageMap{lun: c.before}})
+		change, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, Holder: true})
+		must(t, err)
+		r, err := Decode(change.Payload)
+		must(t, err)
+		if err := r.Storage.Check(lun, c.found); r.Storage[lun] != c.want || (err != nil) != c.refused {
+			t.Errorf("%s: recorded %v, check %v; want %+v", name, r.Storage[lun], err, c)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package vmrecord
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -11,13 +12,13 @@ import (
 // Forget selects what a restore does not take over from the newest record.
 type Forget struct {
 	Disks   bool // the images that the VM last ran on
-	Storage bool // the kind of storage that holds each image
+	Storage bool // the kind of storage that holds each image, and its device's identity
 }
 
 // Restore reads the stored copy `id` of a VM's record, and returns it encoded, to be proposed as the newest
 // generation. The result keeps the disks that the VM last ran on and their places, because restoring a record
 // does not roll back their content.
-func (k Keeper) Restore(svc *conf.Service, id string, forget Forget) ([]byte, error) {
+func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forget Forget) ([]byte, error) {
 	c, err := Read(k.Store.files, svc.FullName(), id)
 	if err != nil {
 		return nil, err
@@ -28,6 +29,9 @@ func (k Keeper) Restore(svc *conf.Service, id string, forget Forget) ([]byte, er
 	}
 	if c.Disks, c.File = nil, (FileState{}); !forget.Disks {
 		c.Disks, c.File = newest.Disks, newest.File
+	}
+	if forget.Storage { // the administrator has looked at this node's devices, and not at the holder's
+		k.learnDevices(ctx, *svc, &c.Record)
 	}
 	if id != Current {
 		if err := checkRestorable(svc.Name, c.Record); err != nil {

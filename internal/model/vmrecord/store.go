@@ -195,3 +195,13 @@ func (s *Store) Newest(service string) (Copy, error) {
 	r, err := Decode(e.Payload)
 	return Copy{Current, e.Version, r}, err
 }
+
+// CheckWritable returns an error unless the disk could store another generation of a record, and archive the last.
+func (s *Store) CheckWritable(service string) error {
+	const scratch, margin = ".probe", 64 << 10
+	current, _ := s.Load(service) // it only gives the size
+	if err := s.files.Write(service, scratch, make([]byte, 2*len(current.Payload)+margin)); err != nil {
+		return fmt.Errorf("cmand cannot store the VM record: %w", err)
+	}
+	return s.files.Remove(service, scratch)
+}

@@ -87,6 +87,7 @@ func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 		if image := r.File.Named[d.Target]; foreign && (seen.Named == nil || image != seen.Named[d.Target]) {
 			left := slices.Contains(seen.Former, image) || slices.Contains(d.Backing, image)
 			r.Disks[i] = d.against(image, left || predates)
+			r.Disks[i].Reverted = slices.Contains(seen.Former, image) && !predates
 		}
 	}
 	for _, target := range slices.Sorted(maps.Keys(r.File.Named)) {

@@ -64,6 +64,9 @@ func NewFaults(seed uint64) *Schedule {
 			p.add(end+between(r, 0, pick[int64](r, 0, 30_000)), fmt.Sprintf("repair %s %s %s", need, node, vms))
 		}
 	}
+	if r.IntN(3) == 0 {
+		p.add(0, "break unlock "+strings.Join(g.allNodes(), " "))
+	}
 	return p
 }
 

@@ -112,7 +112,7 @@ func (h *host) hold(id string, o order) []local.Effect {
 	h.s.afterOrAtEnd(int64(o.number), func() {
 		h.holds = slices.DeleteFunc(h.holds, func(other local.Hold) bool { return other == hold })
 		if p := h.proc; p != nil {
-			p.input(func() []local.Effect { return p.core.EndHold(h.s.time(), id) })
+			p.input(func() []local.Effect { return p.core.EndHold(h.s.time(), hold) })
 		}
 	})
 	return h.proc.core.AddHold(h.s.time(), hold)
