@@ -54,7 +54,7 @@ const sbdDisk = "/dev/mapper/sbd"
 
 // cordRack returns running hosts with simulated watchdog devices.
 func cordRack(b *testing.B, nodes int, watchdog time.Duration) *Lab {
-	l := rack(b, nodes, append(programs(b), "../../../bin/mkqdisk")...)
+	l := rack(b, nodes, programs(b)...)
 	_, err := l.AddVolume(b.Context(), "sbd", 4<<20)
 	must(b, err)
 	for _, h := range l.Hosts {

@@ -27,8 +27,9 @@ type Host struct {
 	dir    string // its subdirectory upper is the host's disk
 	image  string // disk image of a stock Debian; empty for a namespace host
 
-	container bool // image boots as a container, not as a VM
-	qemu      bool // the host has its own kernel: see [NewQEMU]
+	watchdogCard bool
+	container    bool // image boots as a container, not as a VM
+	qemu         bool // the host has its own kernel: see [NewQEMU]
 
 	boot    sync.Mutex // serializes boots
 	cabling sync.Mutex // protects the creation and the state of the network links; lock it before mu

@@ -118,8 +118,9 @@ func TestMoveDisk(t *testing.T) {
 		must(t, p.host1.PowerOff())
 		p.failOver(t)
 		wantFailure(t, p.host2, "clusvcadm -d vm:web && virsh define /root/web.xml && virsh start web", "the VM has left that image")
-		shell(t, p.host2, "clusvcadm -e vm:web")
-		if awaitProgress(t, p.file(p.moves)); sectorIn(t, p.luns["web"].file) != left {
+		wantFailure(t, p.host2, "clusvcadm -e vm:web", "--forget-disks")
+		wantOutput(t, p.host2, "clustat --history vm:web", "replace-disk")
+		if sectorIn(t, p.luns["web"].file) != left {
 			t.Fatal("the guest has written to the image that it had left")
 		}
 		shell(t, p.host2, "clusvcadm -d vm:web && cmand record restore --forget-disks vm:web current && virsh define /root/web.xml && clusvcadm -e vm:web")
@@ -142,7 +143,7 @@ func (p *movingPair) refuseTargets(t *testing.T) {
 
 // pauseAtSwitch begins a move, and returns when the guest waits for a record that the peer cannot store.
 func (p *movingPair) pauseAtSwitch(t *testing.T) (move func() Output, repair func()) {
-	const records = "/var/lib/cmand/records"
+	const records = "/var/lib/cmand/records/vm:web/current" // the test write before the switch succeeds beside it
 	peer := p.peer(p.owner)
 	shell(t, peer, "mount --bind -o ro "+records+" "+records)
 	move = inBackground(t, peer, p.nextMove(""))

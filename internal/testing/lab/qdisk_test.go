@@ -25,7 +25,7 @@ const diskToken = 5 * time.Second
 // newDiskCluster boots the hosts. The test fails if a VM ever runs on two of them.
 func newDiskCluster(t *testing.T, hosts int) *diskCluster {
 	t.Helper()
-	c := &diskCluster{story: story{Lab: rack(t, hosts, append(programs(t), "../../../bin/mkqdisk")...)}}
+	c := &diskCluster{story: story{Lab: rack(t, hosts, programs(t)...)}}
 	c.host1, c.host2 = c.Hosts[0], c.Hosts[1]
 	var err error
 	if c.label, err = c.AddQuorumDisk(t.Context()); err != nil {

@@ -52,6 +52,10 @@ func NewDebian(ctx context.Context, release string, hosts int, containers bool) 
 	})
 }
 
+// AddWatchdogCard gives a stock VM an i6300esb. All hosts must be off. The card keeps real time, so the clocks of
+// emulated hosts are then slowed only by half.
+func (h *Host) AddWatchdogCard() { h.watchdogCard, h.lab.clock.slowdown = true, 2 }
+
 const sshConfigFile = rackDir + "/ssh_config"
 
 // virtualHostSSH is the administrator's SSH configuration for the hosts. All commands share
@@ -100,6 +104,9 @@ func (h *Host) startVirtualHost(ctx context.Context) error {
 		"-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0 " + h.boost(),
 		"-drive", "if=virtio,format=qcow2,cache=unsafe,file=" + h.disk(),
 		"-chardev", "file,id=console,append=on,path=" + filepath.Join(h.lab.Logs, h.Name+".console"), "-serial", "chardev:console",
+	}
+	if h.watchdogCard {
+		args = append(args, "-device", "i6300esb")
 	}
 	if KVM() {
 		args = append(args, "-accel", "kvm", "-cpu", "host")

@@ -59,6 +59,8 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("container reboot pair", "bookworm", "-containers "+documents+"reboot.md"),
 		stockEntry("vm tutorial bookworm", "bookworm", tutorial),
 		stockEntry("vm storage bookworm", "bookworm", documents+"storage.md"),
+		stockEntry("vm multipath", "bookworm", "-watchdog "+documents+"writer.md "+documents+"multipath.md"),
+		rollbackEntry(),
 		stockEntry("vm tutorial trixie", "trixie", tutorial),
 		debian13Entry(),
 		arm64Entry(),
@@ -141,6 +143,12 @@ func stockEntry(name, release, arguments string) entry {
 		// Without KVM, two emulated hosts keep two cores busy.
 		alone: !strings.Contains(arguments, "-containers"),
 	}
+}
+
+func rollbackEntry() entry {
+	e := stockEntry("container rollback", "bookworm", "-containers -volumes=witness,web,db "+documents+"writer.md "+documents+"rollback.md")
+	e.setup = append(e.setup, "testdata/previous/package dist/previous")
+	return e
 }
 
 // platformSetup returns what a test needs if its name has that of another platform.

@@ -34,6 +34,7 @@ func main() {
 	flag.IntVar(&r.hosts, "hosts", 2, "`number` of hosts, at most 3")
 	flag.BoolVar(&r.containers, "containers", false, "hosts are containers: much faster where virtual machines are emulated, and without AppArmor")
 	flag.StringVar(&r.volumes, "volumes", "", "comma-separated `names` of shared disks in /dev/mapper of the containers")
+	flag.BoolVar(&r.watchdog, "watchdog", false, "give the VM host1 a watchdog card")
 	dist := flag.String("dist", "dist", "`folder` of the package")
 	lab.Main(func(ctx context.Context) error {
 		if !r.containers && !lab.KVM() {
@@ -55,6 +56,7 @@ type reader struct {
 	limit  time.Duration // for a boot or a command
 
 	containers bool
+	watchdog   bool
 	volumes    string
 }
 
@@ -71,6 +73,9 @@ func (r *reader) follow(ctx context.Context, dist string, documents []string) (e
 		if _, err := r.lab.AddVolume(ctx, name, 256<<20); err != nil {
 			return err
 		}
+	}
+	if r.watchdog {
+		r.lab.Hosts[0].AddWatchdogCard()
 	}
 	if err := r.powerOn(ctx); err != nil {
 		return err
@@ -138,7 +143,7 @@ func (r *reader) lay(dist string) error {
 	if err != nil || len(packages) != 1 {
 		return fmt.Errorf("%s: %d packages, want one (make packages)", dist, len(packages))
 	}
-	for _, file := range []string{packages[0], lab.ImageDir(r.debian) + "/vm1.qcow2"} {
+	for _, file := range []string{packages[0], filepath.Join(dist, "previous"), lab.ImageDir(r.debian) + "/vm1.qcow2"} {
 		if file, err = filepath.Abs(file); err != nil {
 			return err
 		}

@@ -1,0 +1,78 @@
+package lab
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"fangnetz/internal/testing/prereq"
+)
+
+// TestBackupScripts interrupts both backup examples, and compares what they have saved with the disks.
+func TestBackupScripts(t *testing.T) {
+	prereq.Long(t)
+	prereq.Programs(t, "virtnbdbackup")
+	p, images := newToolPair(t, 2), newShare(t, "images") // on the pair's share, a backup would count as a write of the guest
+	dir := sharePath(images.name)
+	script, err := os.ReadFile("../../../contrib/backup/vm-backup")
+	guide, guideErr := os.ReadFile("../../../docs/vms.md")
+	allSucceed(t, err, guideErr)
+	example := strings.NewReplacer("/srv/images", dir, "/backup/", dir+"/saved-", "vda", "hda", "cp $image", "$DELAY\ncp $image").
+		Replace(regexp.MustCompile("set -e\nimage=[^`]*").FindString(string(guide)))
+	for _, h := range p.Hosts {
+		images.mount(t, h)
+		shell(t, h, "mount -t tmpfs -o size=4m none /mnt")
+		allSucceed(t, h.WriteFile("/root/vm-backup", string(script), 0o755), h.WriteFile("/root/example", example, 0o755))
+	}
+	shell(t, p.host1, fmt.Sprintf(`set -e; head -c 16M /dev/urandom >/root/data; cp /root/data %s; cat %s /root/data >/root/system
+qemu-img convert -O qcow2 /root/system %s/web.qcow2
+sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,; s,'raw','qcow2'," /root/web.xml | virsh define /dev/stdin`, lunPath("spare"), lunPath("web"), dir))
+	p.form(t)
+	run(t, p.host1, "clusvcadm", "-e", "vm:web")
+	const hold = "clusvcadm --hold vm:web "
+	backup, saved := hold+"-- /root/vm-backup web "+dir+"/backup", dir+"/backup/current"
+	restores := func(t *testing.T, image, original string) { // the guest changes its second sector
+		shell(t, p.host1, "qemu-img convert "+image+" /root/restored && cmp -i 1024 /root/restored "+original)
+	}
+	p.step(t, "a move after an expired hold", func(t *testing.T) {
+		late := inBackground(t, p.host1, "mkfifo /root/go; DELAY='cat /root/go' "+hold+"--hold-timeout 2 -- /root/example")
+		awaitScript(t, p.host1, "pgrep -fx 'cat /root/go'")
+		shell(t, p.host1, "clusvcadm --drain "+p.host1.ClusterName()+" && echo >/root/go")
+		if late().Exit == 0 {
+			t.Fatal("the example succeeded without its VM")
+		}
+		awaitStatus(t, p.host1, "after its hold had expired")
+		shell(t, p.host2, hold+"-- /root/example && [ ! -e "+dir+"/web.overlay ] && ! clustat --json | grep 'hold had expired'")
+		restores(t, dir+"/saved-web.qcow2", "/root/system")
+		shell(t, p.host1, "clusvcadm --undrain "+p.host1.ClusterName())
+		wantFailure(t, p.host1, "DELAY=false "+hold+"-- /root/example")
+		shell(t, p.host1, "[ ! -e "+dir+"/web.overlay ]")
+	})
+	p.step(t, "signals", func(t *testing.T) {
+		// The hook stops virtnbdbackup once its job exists.
+		must(t, p.host1.WriteFile("/root/slow/sitecustomize.py", "import nbd, time\nnbd.NBD.connect_uri = lambda *_: time.sleep(600)\n", 0o644))
+		interrupt := func(signal string) {
+			running := inBackground(t, p.host1, "PYTHONPATH=/root/slow "+backup)
+			awaitScript(t, p.host1, "virsh backup-dumpxml web")
+			if shell(t, p.host1, "pkill -"+signal+" -x 'vm-backup|virtnbdbackup'"); running().Exit == 0 {
+				t.Fatal("the interrupted backup succeeded")
+			}
+		}
+		interrupt("TERM")
+		wantFailure(t, p.host1, "virsh backup-dumpxml web")
+		interrupt("KILL")
+		awaitStatus(t, p.host2, "the command of its hold has ended, but a backup is running")
+		shell(t, p.host1, backup+" && "+backup+" && virtnbdrestore -U qemu:///system -i "+saved+" -o /root/files")
+		restores(t, "/root/files/web.qcow2", "/root/system")
+		awaitScript(t, p.host2, "! clustat --json | grep 'of its hold'")
+	})
+	p.step(t, "a LUN", func(t *testing.T) {
+		shell(t, p.host1, "virsh attach-disk web "+lunPath("spare")+" vdb && "+backup)
+		restores(t, saved+"/hda.qcow2", "/root/system")
+		restores(t, saved+"/vdb.qcow2", "/root/data")
+		wantFailure(t, p.host1, hold+"-- /root/example", "further disks")
+		wantFailure(t, p.host1, hold+"-- /root/vm-backup web /mnt", "has not completed")
+	})
+}

@@ -1,0 +1,82 @@
+package lab
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"fangnetz/internal/testing/prereq"
+)
+
+// TestMoveDiskTargets offers a disk move the devices of others, and shares without room.
+func TestMoveDiskTargets(t *testing.T) {
+	prereq.Long(t)
+	p := newMovingPair(t)
+	spare, move := lunPath("spare"), "clusvcadm --move-disk web --to "
+	erase := "blkdiscard -f --zeroout " + spare
+	p.step(t, "devices of others", func(t *testing.T) {
+		shell(t, p.host2, "sed '"+asCopy+withoutUUID+onSpare+"' /root/web.xml | virsh define /dev/stdin")
+		wantFailure(t, p.host1, move+spare, "is a disk of the VM copy")
+		wantFailure(t, p.host1, "ccs --setwitness "+spare, "is a disk of the VM copy")
+		wantFailure(t, p.host2, "virsh undefine copy && head -c 64k /dev/urandom >"+spare+" && "+move+spare, "possibly encrypted")
+		wantFailure(t, p.host1, erase+" && echo y | mkqdisk -l other -c "+spare+" && "+move+spare, "a quorum disk")
+		shell(t, p.host1, erase+" && ccs --setwitness "+spare)
+		p.awaitWhole(t)
+		assignName(t, p.host1, "spare")
+		wantFailure(t, p.host1, move+friendlyName, "the cluster's witness")
+		shell(t, p.host1, "ccs --setwitness "+p.witness)
+		p.awaitWhole(t)
+	})
+	p.step(t, "two local devices without an identity", func(t *testing.T) {
+		for _, h := range p.Hosts {
+			attachOwnDevice(t, h, lunPath("own"))
+		}
+		wantFailure(t, p.host1, move+lunPath("own"), "is another device than on")
+		shell(t, p.host1, "cmp -n 1M /dev/zero "+lunPath("own"))
+	})
+	p.step(t, "a peer that cannot store", func(t *testing.T) {
+		const records = "/var/lib/cmand/records"
+		wantFailure(t, p.host2, "mount --bind -o ro "+records+" "+records+" && "+move+spare, "cannot store the VM record", "keeps its old image")
+		p.wantOnlyOn(t, "web", p.host1, 1)
+		run(t, p.host2, "umount", records)
+	})
+	p.step(t, "a larger device", func(t *testing.T) {
+		wantOutput(t, p.host1, move+spare, "grows to that size")
+		shell(t, p.host1, "clusvcadm -r vm:web")
+		shell(t, p.host2, "virsh blockresize web hda 16M && clustat --history | grep grow-disk && ! virsh dumpxml --inactive web | grep slice")
+	})
+	p.step(t, "a small share", func(t *testing.T) {
+		data := p.target.dir + "/data"
+		must(t, syscall.Mount("tmpfs", data, "tmpfs", 0, "size=32m"))
+		defer syscall.Unmount(data, syscall.MNT_DETACH)
+		fill := func() { must(t, os.WriteFile(data+"/other", make([]byte, 18<<20), 0o600)) }
+		fill()
+		wantFailure(t, p.host1, p.nextMove("--dry-run"), "not enough free space")
+		must(t, os.Remove(data+"/other"))
+		copying := inBackground(t, p.host1, p.nextMove("--bandwidth 1"))
+		awaitScript(t, p.host2, "virsh blockjob web hda 2>&1 | grep Copy")
+		if fill(); !strings.Contains(copying().Stderr, "must stay free") {
+			t.Fatalf("the move: %+v", copying())
+		}
+	})
+	p.step(t, "snapshots of qemu-img", func(t *testing.T) {
+		image := sharePath(p.share.name) + "/snapshots.qcow2"
+		shell(t, p.host2, fmt.Sprintf("qemu-img create -f qcow2 %s 1M && qemu-img snapshot -c old %[1]s && virsh attach-disk web %[1]s vdb --subdriver qcow2", image))
+		wantFailure(t, p.host1, move+p.image(99)+" --disk vdb", "would lack the snapshots")
+	})
+}
+
+// attachOwnDevice gives a host a blank device. A loop device with an offset has no identity.
+func attachOwnDevice(t *testing.T, h *Host, path string) {
+	file := rackDir + "/own-" + h.Name
+	allSucceed(t, os.WriteFile(file, nil, 0o600), os.Truncate(file, 3<<20))
+	out, err := exec.Command("losetup", "--show", "--offset", "1M", "-f", file).Output()
+	must(t, err)
+	own := attached{device: strings.TrimSpace(string(out))}
+	t.Cleanup(func() { must(t, exec.Command("losetup", "-d", own.device).Run()) })
+	number, err := own.number()
+	allSucceed(t, err, syscall.Mknod(h.Path(path), syscall.S_IFBLK|0o660, int(number)))
+}
