@@ -1,14 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -27,34 +30,34 @@ func (s severity) String() string { return [...]string{"OK", "WARNING", "CRITICA
 // maxCheckProblems limits the problems that the line names.
 const maxCheckProblems = 3
 
+// checkTime limits --check. NRPE and Nagios plugins time out after 10 s by default.
+const checkTime = 5 * time.Second
+
+var checkSeverities = map[alarm.Severity]severity{alarm.Critical: checkCritical, alarm.Warning: checkWarning, alarm.Unknown: checkUnknown}
+
 // check implements --check.
 func (c *command) check(ctx context.Context) int {
-	st, err := c.ask()
-	if err != nil {
-		return c.checkResult(severityOf(err), "cannot contact cmand: "+wire.SystemError(err), "")
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithTimeout(ctx, min(c.timeout, checkTime))
 	defer cancel()
-	report, err := wire.New("").Protection(ctx)
-	found := checkProblems(st, report)
+	facts, err := wire.New("").Facts(ctx)
+	all := alarm.List(facts)
 	if err != nil {
-		s := checkUnknown // a report can be slow, or fail, while cmand works
-		if _, again := c.ask(); again != nil {
-			s = severityOf(again)
-		}
-		found[s] = append(found[s], "no protection report: "+wire.SystemError(err))
+		return c.checkResult(severityOf(err), all[0].Text, "")
 	}
-	summary, data := checkCounts(st, report, err == nil)
-	for _, s := range []severity{checkCritical, checkWarning, checkUnknown} {
-		if problems := found[s]; len(problems) > 0 {
-			text := strings.Join(problems[:min(len(problems), maxCheckProblems)], "; ")
-			if more := len(problems) - maxCheckProblems; more > 0 {
-				text += fmt.Sprintf("; and %d more", more)
-			}
-			return c.checkResult(s, text, data)
+	summary, data := checkCounts(facts.Status, *cmp.Or(facts.Report, &cluster.Protection{}), facts.Report != nil)
+	result, texts := checkOK, []string{}
+	for _, a := range all {
+		if a.Severity == all[0].Severity {
+			result, texts = checkSeverities[a.Severity], append(texts, a.Text)
 		}
 	}
-	return c.checkResult(checkOK, summary, data)
+	if more := len(texts) - maxCheckProblems; more > 0 {
+		texts = append(texts[:maxCheckProblems], fmt.Sprintf("and %d more", more))
+	}
+	if result == checkOK {
+		texts = slices.Insert(texts, 0, summary)
+	}
+	return c.checkResult(result, strings.Join(texts, "; "), data)
 }
 
 // severityOf rates a failed request for the status. A cmand that is stopped, hangs or exits is critical.
@@ -71,59 +74,6 @@ func (c *command) checkResult(s severity, text, data string) int {
 	text = strings.Join(strings.Fields(strings.ReplaceAll(text, "|", "/")), " ")
 	fmt.Fprintln(c.stdout, strings.TrimSuffix(fmt.Sprintf("CLUSTER %s - %s | %s", s, text, data), " | "))
 	return int(s)
-}
-
-// checkProblems lists the problems of a cluster by severity.
-func checkProblems(st cluster.Status, report cluster.Protection) map[severity][]string {
-	found := map[severity][]string{}
-	add := func(s severity, applies bool, text string) {
-		if applies {
-			found[s] = append(found[s], strings.TrimSuffix(text, "."))
-		}
-	}
-	add(checkCritical, !st.Quorate, strings.TrimSuffix("this node has no quorum: "+st.Waiting, ": "))
-	add(checkCritical, st.Manager.ServiceRefusal == cluster.TryAgain, "this node receives no cluster messages")
-	critical := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Incident != nil && s.Incident.Kind != cluster.IncidentDegraded })
-	for _, f := range st.Fencing {
-		name := st.NodeName(f.Node, "node "+f.Node.String())
-		add(checkCritical, f.Attempts > 0, name+" cannot be fenced: "+f.Cause())
-		add(checkCritical, critical && f.Waiting != "", name+" awaits fencing: "+f.Waiting)
-		add(checkWarning, f.Attempts == 0, strings.TrimSuffix(name+" awaits fencing: "+f.Waiting, ": "))
-	}
-	for _, s := range st.Services {
-		add(checkCritical, len(s.DuplicateOn) > 1, s.Name+" is active on multiple nodes")
-		if i := s.Incident; i != nil {
-			add(checkWarning, i.Kind == cluster.IncidentDegraded, i.Describe(s.Name))
-			add(checkCritical, i.Kind != cluster.IncidentDegraded, i.Describe(s.Name))
-		}
-	}
-	add(checkWarning, st.Reboot.Open() && st.Reboot.Incident != nil, st.Reboot.Notice())
-	add(checkWarning, st.Manager.Maintenance != "", "maintenance mode suspends recovery")
-	add(checkWarning, st.Manager.Locked, "the cluster is locked")
-	if d := st.Device; d != nil {
-		device := "the " + d.Title() + " " + d.Name
-		add(checkWarning, !d.Voting, strings.TrimSuffix(device+" does not vote: "+d.Problem, ": "))
-		add(checkWarning, d.Voting && d.Problem != "", device+" has a fault: "+d.Problem)
-		for _, name := range st.InactiveOnDisk() {
-			add(checkWarning, true, name+" is not active on "+device)
-		}
-	}
-	for _, m := range st.Members {
-		add(checkWarning, !m.Online && m.Configured, m.Name+" is offline")
-		add(checkWarning, m.Online && m.Problem != "", m.Name+" cannot run services: "+m.Problem)
-		add(checkWarning, m.Online && !m.Manager && m.Problem == "", "the cmand of "+m.Name+" is not a member")
-	}
-	for _, r := range report.Risks {
-		add(checkWarning, true, r.String())
-	}
-	for _, d := range report.Defects {
-		add(checkCritical, d.Kind == cluster.DefectWiring, d.Text)
-		add(checkWarning, d.Kind != cluster.DefectWiring, d.Text)
-	}
-	unmanaged := st.RunningUnmanaged()
-	add(checkWarning, len(unmanaged) > 0, "running, but not in cluster.conf: "+cluster.Abbreviate(unmanaged))
-	add(checkWarning, len(report.RunningDisabled) > 0, "disabled, but last seen running; enable or disable: "+cluster.Abbreviate(report.RunningDisabled))
-	return found
 }
 
 // checkCounts returns the text for a cluster without problems, and the performance data.

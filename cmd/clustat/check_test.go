@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/alarmtest"
 	"fangnetz/internal/testing/wiretest"
 )
 
@@ -110,4 +112,15 @@ func TestCheckWithoutCmand(t *testing.T) {
 	if got := severityOf(&net.OpError{Err: syscall.EACCES}); got != checkUnknown {
 		t.Errorf("a denied permission is %v", got)
 	}
+}
+
+func TestEveryAlarm(t *testing.T) {
+	alarmtest.Each(t, func(t *testing.T, f alarm.Facts, a alarm.Alarm) {
+		alarmtest.Serve(t, f)
+		var out strings.Builder
+		want := map[alarm.Severity]int{alarm.Warning: 1, alarm.Critical: 2, alarm.Unknown: 3}[a.Severity]
+		if status := run([]string{"clustat", "--check"}, &out, &out); status != want || strings.Count(out.String(), a.Text) != 1 {
+			t.Errorf("exit status %d, %q; want %d, %q", status, &out, want, a.Text)
+		}
+	})
 }

@@ -110,9 +110,9 @@ func TestTerminal(t *testing.T) {
 		"terminfo is third":           {"xterm", "", "0", heading(80), ""},
 		"COLUMNS is not for pipes":    {"xterm", "100", "pipe", heading(80), ""},
 		"TERM is not for pipes":       {"", "", "pipe", heading(80), ""},
-		"no TERM on a terminal":       {"", "", "80", "", "TERM environment variable not set.\n"},
-		"unknown TERM on a terminal":  {"no-such", "", "80", "", "'no-such': unknown terminal type.\n"},
-		"unknown TERM, COLUMNS given": {"no-such", "80", "80", "", "'no-such': unknown terminal type.\n"},
+		"no TERM on a terminal":       {"", "", "80", heading(80), ""},
+		"unknown TERM on a terminal":  {"no-such", "", "80", heading(80), ""},
+		"unknown TERM, COLUMNS given": {"no-such", "80", "80", heading(80), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("TERM", c.term)

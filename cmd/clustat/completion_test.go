@@ -59,7 +59,7 @@ func TestCompletion(t *testing.T) {
 		{"clusvcadm -r web-front -n node2", "node2"},
 		{"sudo clusvcadm -Z vm:m", "mail"},
 		{"clusvcadm -F", "-F"},
-		{"clusvcadm --", "--abort|--bandwidth|--boot-timeout|--cancel-reboot|--console|--disk|--drain|--dry-run|--force|--force-off|--hold|--hold-timeout|--hook-timeout|--if-needed|--maintenance|--move-disk|--no-wait|--pause|--rebalance|--reboot|--reset|--resume|--stop-vms|--sync|--to|--undrain"},
+		{"clusvcadm --", "--abort|--bandwidth|--boot-timeout|--cancel-reboot|--console|--disable|--disk|--drain|--dry-run|--enable|--force|--force-off|--freeze|--hold|--hold-timeout|--hook-timeout|--if-needed|--maintenance|--migrate|--move-disk|--no-wait|--pause|--rebalance|--reboot|--relocate|--reset|--restart|--resume|--shutdown|--start|--stop|--stop-vms|--sync|--to|--undrain|--unfreeze"},
 		{"clusvcadm --drain no", "node1|node2"},
 		{"clusvcadm --undrain ", "node1|node2"},
 		{"clusvcadm --dry-run --", "--drain|--force-off|--maintenance|--move-disk|--pause|--rebalance|--reboot|--reset|--resume|--undrain"},

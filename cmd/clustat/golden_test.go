@@ -202,8 +202,9 @@ type fakeCmand struct {
 	votes  cluster.VoteTable
 }
 
-func (f fakeCmand) Status(context.Context) (cluster.Status, error)        { return f.status, nil }
-func (f fakeCmand) Membership(context.Context) (cluster.VoteTable, error) { return f.votes, nil }
+func (f fakeCmand) Status(context.Context) (cluster.Status, error)           { return f.status, nil }
+func (f fakeCmand) History(context.Context, string) ([]cluster.Entry, error) { return nil, nil }
+func (f fakeCmand) Membership(context.Context) (cluster.VoteTable, error)    { return f.votes, nil }
 
 // serve has b answer on the socket that CMAND_SOCKET names until the test ends.
 func serve(t testing.TB, b wire.Backend) {

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
 )
@@ -92,11 +97,16 @@ const maxIncidentHints = 10
 func incidentHint(st cluster.Status, opts options) string {
 	var lines, waits []string
 	for _, s := range st.Services {
-		selected := opts.member == nil && (opts.service == nil || *opts.service == s.Name)
+		selected := opts.selects(s.Name)
 		if s.Incident != nil && selected {
 			lines = append(lines, strings.TrimSuffix(s.Incident.Describe(s.Name), ".")+".\n")
 		} else if len(s.WaitsFor) > 0 && selected {
 			waits = append(waits, s.Name+" "+cluster.WaitText(s.WaitsFor)+".\n")
+		}
+	}
+	for _, a := range alarm.List(alarm.Facts{Status: st}) {
+		if (a.Code == alarm.GuestNotReady || a.Code == alarm.GuestAgent) && opts.selects(a.Service) {
+			lines = append(lines, "Warning: "+a.Text+".\n")
 		}
 	}
 	if more := len(lines) - maxIncidentHints; more > 1 {
@@ -106,4 +116,51 @@ func incidentHint(st cluster.Status, opts options) string {
 		waits = append(waits[:maxIncidentHints], fmt.Sprintf("%d more services wait; see clustat --json.\n", more))
 	}
 	return strings.Join(append(lines, waits...), "")
+}
+
+func (opts options) selects(service string) bool {
+	return opts.member == nil && (opts.service == nil || *opts.service == service)
+}
+
+// offHint says why the selected services without an incident are not running, the latest first.
+func (c *command) offHint(st cluster.Status, opts options) (hint string) {
+	const shown = 5
+	off := slices.DeleteFunc(slices.Clone(st.Services), func(s cluster.Service) bool {
+		isOff := s.State == cluster.Disabled || s.State == cluster.Stopped
+		return !isOff || s.Incident != nil || len(s.WaitsFor) > 0 || !opts.selects(s.Name)
+	})
+	if len(off) == 0 || !st.Quorate {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	past, _ := wire.New("").History(ctx, "") // without it, fewer causes are known
+	slices.SortStableFunc(off, func(a, b cluster.Service) int { return cmp.Compare(b.LastTransition, a.LastTransition) })
+	for _, s := range off[:min(len(off), shown)] {
+		if why := whyOff(s, past); why != "" {
+			hint += fmt.Sprintf("%s is %s: %s. To start it, run clusvcadm -e %s\n", s.Name, s.State, why, cluster.ShellWord(s.Name))
+		}
+	}
+	if len(off) > shown && hint != "" {
+		hint += "clustat -s SERVICE shows why another service is not running.\n"
+	}
+	return hint
+}
+
+// whyOff returns the cause of a service's latest stop, or "" if that is unknown.
+func whyOff(s cluster.Service, past []cluster.Entry) string {
+	for _, e := range slices.Backward(past) {
+		requested := slices.Contains([]cluster.Verb{cluster.Disable, cluster.Stop, cluster.ForceOff}, cluster.Verb(e.What))
+		switch at := time.UnixMilli(e.Ended).Format("Jan _2 15:04"); {
+		case e.Service != s.Name || e.To != 0:
+		case requested && e.By != "" && e.Result == cluster.Success:
+			return fmt.Sprintf("%s has requested that (%s)", e.By, at)
+		case e.By == "" && e.From != 0 && e.Reason != "" && e.What != "lend-disk":
+			return fmt.Sprintf("%s (%s)", e.Reason, at)
+		}
+	}
+	if s.Manual {
+		return "its autostart is 0"
+	}
+	return ""
 }

@@ -14,11 +14,7 @@ import (
 
 // history prints the past operations on one service or on all services, oldest first.
 func (c *command) history(st cluster.Status, opts options) int {
-	term, err := openTerminal(c.stdout)
-	if err != nil {
-		fmt.Fprintln(c.stderr, err)
-		return 1
-	}
+	term := openTerminal(c.stdout)
 	service := ""
 	if opts.service != nil {
 		service = *opts.service

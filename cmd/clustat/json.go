@@ -87,6 +87,7 @@ type jsonService struct {
 
 	WaitsFor []string           `json:"waits_for,omitempty"`
 	Booting  bool               `json:"booting,omitempty"`
+	Unready  bool               `json:"unready,omitempty"`
 	Agent    cluster.AgentState `json:"agent,omitempty"`
 }
 
@@ -219,7 +220,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 				d.Services = append(d.Services, jsonService{s.Name, s.State.String(), int(s.State), append([]string{}, s.Flags.Names()...),
 					name(s.Owner), s.Owner, name(s.LastOwner), s.LastOwner, s.Restarts, s.LastTransition, append([]string{}, memberNames(st, s.DuplicateOn)...),
 					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended, move,
-					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Agent})
+					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Unready, s.Agent})
 			}
 		}
 	}

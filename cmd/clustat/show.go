@@ -15,6 +15,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -40,11 +41,7 @@ func (c *command) noAnswer(err error) int {
 // the loop after one more status (docs/dev/rhcs/clustat.md, "Interval mode"). While cmand is unreachable, the
 // output shows a cluster without members.
 func (c *command) show(st cluster.Status, opts options, interval time.Duration) int {
-	term, err := openTerminal(c.stdout)
-	if err != nil {
-		fmt.Fprintln(c.stderr, err)
-		return 1
-	}
+	term := openTerminal(c.stdout)
 	opts.columns, opts.terminal = term.columns, term.is
 	if interval == 0 {
 		return c.round(st, opts, "")
@@ -62,6 +59,7 @@ func (c *command) show(st cluster.Status, opts options, interval time.Duration) 
 		}
 		wait.Sleep(ctx, interval)
 		name := st.Cluster.Name
+		var err error
 		if st, err = c.ask(); err != nil {
 			c.noAnswer(err)
 			st = cluster.Status{Cluster: cluster.Info{Name: name}}
@@ -86,10 +84,8 @@ func (c *command) round(st cluster.Status, opts options, clear string) int {
 			fmt.Fprintf(c.stderr, "Warning: %s\n", alarm)
 		}
 	}
-	if hint := cmp.Or(fencingHint(st), incidentHint(st, opts), deviceHint(st)) + placementHint(st) + rebootHint(st); hint != "" && !opts.xml && !opts.json {
-		if term, err := openTerminal(c.stdout); err == nil && term.is {
-			io.WriteString(c.stderr, hint)
-		}
+	if getopt.IsTerminal(c.stdout) && !opts.xml && !opts.json {
+		io.WriteString(c.stderr, cmp.Or(fencingHint(st), incidentHint(st, opts), deviceHint(st))+c.offHint(st, opts)+placementHint(st)+rebootHint(st))
 	}
 	return status
 }
@@ -110,11 +106,7 @@ func oneFile(stdout, stderr io.Writer) bool {
 // watch prints the status, and prints it again after every change, until a signal arrives or cmand
 // exits.
 func (c *command) watch(ctx context.Context, opts options) int {
-	term, err := openTerminal(c.stdout)
-	if err != nil {
-		fmt.Fprintln(c.stderr, err)
-		return 1
-	}
+	term := openTerminal(c.stdout)
 	opts.columns, opts.terminal, opts.watch = term.columns, term.is, true
 	clear := term.clear
 	if opts.json {
@@ -124,7 +116,7 @@ func (c *command) watch(ctx context.Context, opts options) int {
 	defer stop()
 	status := 0
 	var last *cluster.Status
-	err = wire.New("").Watch(ctx, func(ev wire.Event) error {
+	err := wire.New("").Watch(ctx, func(ev wire.Event) error {
 		// Skip an event that reports only migration progress and leaves the status unchanged.
 		if last == nil || !reflect.DeepEqual(ev.Status, *last) {
 			last = &ev.Status

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"strconv"
@@ -22,20 +20,14 @@ type terminal struct {
 // openTerminal returns the properties of w. If w is not a terminal, the width is 80 columns. Otherwise
 // it is the first positive value among $COLUMNS, the window size, terminfo's cols, and 80
 // (docs/dev/rhcs/clustat.md, "Terminal width").
-func openTerminal(w io.Writer) (terminal, error) {
+func openTerminal(w io.Writer) terminal {
 	f, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
-		return terminal{columns: 80}, nil
+		return terminal{columns: 80}
 	}
-	name := os.Getenv("TERM")
-	if name == "" {
-		//lint:ignore ST1005 these are the C library's words
-		return terminal{}, errors.New("TERM environment variable not set.")
-	}
-	ti, err := terminfo.Load(name)
+	ti, err := terminfo.Load(os.Getenv("TERM"))
 	if err != nil {
-		//lint:ignore ST1005 these are the C library's words
-		return terminal{}, fmt.Errorf("'%s': unknown terminal type.", name)
+		ti = &terminfo.Terminfo{}
 	}
 	t := terminal{is: true, clear: withoutPauses(string(ti.Strings[terminfo.ClearScreen]))}
 	window, _, _ := term.GetSize(int(f.Fd()))
@@ -46,7 +38,7 @@ func openTerminal(w io.Writer) (terminal, error) {
 			break
 		}
 	}
-	return t, nil
+	return t
 }
 
 // withoutPauses removes padding delays such as `$<5>` from a terminfo capability.

@@ -10,11 +10,19 @@ import (
 
 // event is one change in the cluster that scripts are notified of.
 type event struct {
-	cman        string            // CMAN_NOTIFICATION for the cman-notify.d scripts; if empty, they do not run
-	kind        string            // ALERT for the alert.d scripts
-	text        string            // a one-sentence description
-	environment map[string]string // further variables for the alert.d scripts, without the prefix ALERT_
-	quorum      string            // "1" if the cluster is quorate, otherwise "0"
+	cman        string               // CMAN_NOTIFICATION for the cman-notify.d scripts; if empty, they do not run
+	kind        string               // ALERT for the alert.d scripts
+	text        string               // a one-sentence description
+	environment map[string]string    // further variables for the alert.d scripts, without the prefix ALERT_
+	quorum      string               // "1" if the cluster is quorate, otherwise "0"
+	incident    cluster.IncidentKind // the incident that has begun or ended, if any
+}
+
+func quorumOf(st cluster.Status) string {
+	if st.Quorate {
+		return "1"
+	}
+	return "0"
 }
 
 // The values of CMAN_NOTIFICATION
@@ -27,10 +35,7 @@ const (
 // compare returns the events that occurred between two statuses.
 func compare(before, now cluster.Status) []event {
 	var all []event
-	quorum := "0"
-	if now.Quorate {
-		quorum = "1"
-	}
+	quorum := quorumOf(now)
 	add := func(cman, kind, text string, pairs ...string) {
 		ev := event{cman: cman, kind: kind, text: text, quorum: quorum, environment: map[string]string{}}
 		for i := 0; i+1 < len(pairs); i += 2 {

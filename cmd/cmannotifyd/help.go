@@ -7,6 +7,7 @@ var help = getopt.Help{
 	Summary: "run notification scripts when the cluster changes",
 	Usage:   []string{"[options]"},
 	Options: []getopt.Item{
+		{"--test", "send a test message through the scripts in /etc/cluster/alert.d, and exit"},
 		{"-d", "log the output of the scripts, which are in /etc/cluster/alert.d and /etc/cluster/cman-notify.d"},
 		{"-f", "stay in the foreground (always the case)"},
 		{"-V", "print the version"},
@@ -14,6 +15,6 @@ var help = getopt.Help{
 	},
 	Examples: []string{
 		"systemctl enable --now cmannotifyd",
-		"cmannotifyd -d",
+		"cmannotifyd --test",
 	},
 }

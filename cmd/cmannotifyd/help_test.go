@@ -7,5 +7,5 @@ import (
 )
 
 func TestHelpCoversEveryOption(t *testing.T) {
-	wiretest.Help(t, run, "cmannotifyd", letters)
+	wiretest.Help(t, run, "cmannotifyd", letters, "test")
 }

@@ -1,23 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 )
 
 // incidentDelay is how long an incident, or its resolution, must last before it is reported. A service has an
 // incident while the service should run but is not known to be fully running. The delay is needed because
 // every ordinary failover and cluster start causes brief incidents.
-const incidentDelay = 30 * time.Second
+const incidentDelay = alarm.IncidentDelay
 
-// incidents tracks each service's incident, and produces an event when one begins, changes or ends. It is safe
-// for concurrent use.
+// incidents tracks each service's incident, and produces an event when one begins, changes or ends.
 type incidents struct {
-	mu        sync.Mutex
 	monitored bool
 	quorum    string               // as in event
 	open      map[string]*incident // keyed by service name
@@ -32,15 +31,11 @@ type incident struct {
 // observe updates the tracked incidents from a status. Monitoring pauses in maintenance mode, and without quorum
 // unless services wait for newer state.
 func (in *incidents) observe(st cluster.Status, now time.Time) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
 	waits := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Incident != nil })
 	if in.monitored = (st.Quorate || waits) && st.Manager.Maintenance != cluster.InMaintenance; !in.monitored {
 		return
 	}
-	if in.quorum = "0"; st.Quorate {
-		in.quorum = "1"
-	}
+	in.quorum = quorumOf(st)
 	current := map[string]cluster.Incident{}
 	subjects := st.Services
 	if p := st.Reboot; p != nil && p.Incident != nil {
@@ -73,8 +68,6 @@ func inTransition(s cluster.State) bool {
 
 // due returns an event for each change that has lasted for incidentDelay.
 func (in *incidents) due(now time.Time) (events []event) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(in.open)) {
 		i := in.open[name]
 		if !in.monitored || now.Sub(i.since) < incidentDelay {
@@ -86,9 +79,9 @@ func (in *incidents) due(now time.Time) (events []event) {
 			delete(in.open, name)
 		}
 		if i.Kind != i.reported {
-			i.reported = i.Kind
-			events = append(events, event{kind: "incident", text: text, quorum: in.quorum,
+			events = append(events, event{kind: "incident", text: text, quorum: in.quorum, incident: cmp.Or(i.Kind, i.reported),
 				environment: map[string]string{"SERVICE": name, "STATE": state, "CAUSE": i.Cause}})
+			i.reported = i.Kind
 		}
 	}
 	return events

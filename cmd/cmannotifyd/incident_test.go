@@ -1,9 +1,6 @@
 package main
 
 import (
-	"log/slog"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -53,40 +50,6 @@ func TestStoppedRebootIsReported(t *testing.T) {
 		if got := in.due(now); len(got) != 1 || got[0].text != step.want {
 			t.Errorf("events = %+v; want %q", got, step.want)
 		}
-	}
-}
-
-func TestMailSubjectsAndRepeats(t *testing.T) {
-	dir := t.TempDir()
-	script, err := os.ReadFile("../../contrib/alert/mail")
-	if err != nil {
-		t.Fatal(err)
-	}
-	write(t, dir+"/alert/mail", string(script), 0o755)
-	write(t, dir+"/bin/mail", "#!/bin/sh\n[ \"$RELAY\" = up ] && echo \"$2\" >>"+dir+"/subjects\n", 0o755)
-	t.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH"))
-	t.Setenv("ALERT_SENT", dir+"/sent")
-	d := &daemon{dirs: scriptDirs{dir + "/none", dir + "/alert"}, log: slog.New(slog.DiscardHandler), limit: time.Minute}
-	send := func(services ...string) {
-		for _, s := range services {
-			d.notify(t.Context(), event{kind: "incident", text: s + " is down: line 1\nline 2", environment: map[string]string{"SERVICE": s, "STATE": "down"}})
-		}
-	}
-	send("vm:a") // a mail that was not sent suppresses nothing
-	t.Setenv("RELAY", "up")
-	send("vm:a", "vm:a", "vm:b", "vm:a")
-	stamps, _ := filepath.Glob(dir + "/sent/*")
-	for _, stamp := range stamps {
-		if err := os.Chtimes(stamp, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	send("vm:a")
-	d.notify(t.Context(), event{kind: "incident", environment: map[string]string{"SERVICE": "vm:a", "STATE": "resolved"}})
-	send("vm:a", "vm:a")
-	got, _ := os.ReadFile(dir + "/subjects")
-	if want := "cluster: vm:a is down\ncluster: vm:b is down\ncluster: vm:a is down\ncluster: vm:a is down\n"; string(got) != want {
-		t.Errorf("subjects %q; want %q", got, want)
 	}
 }
 

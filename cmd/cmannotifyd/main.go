@@ -7,20 +7,16 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 	"time"
 
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
-	"fangnetz/internal/sys/wait"
 )
 
 var version = "unknown" // set by the linker
@@ -50,11 +46,14 @@ func run(args []string, stdout, stderr io.Writer) int {
 func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	d := &daemon{client: wire.New(""), dirs: scriptDirs{"/etc/cluster/cman-notify.d", "/etc/cluster/alert.d"},
 		log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
-	for opt, err := range getopt.Parse(args[1:], letters) {
+	test := false
+	for opt, err := range getopt.Parse(args[1:], letters, "test") {
 		switch {
 		case err != nil:
 			fmt.Fprintf(stderr, "cmannotifyd: %v\n%s", err, usage)
 			return 1
+		case opt.Long == "test":
+			test = true
 		case opt.Letter == 'd':
 			d.debug = true
 		case opt.Letter == 'h':
@@ -70,6 +69,9 @@ func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	if test {
+		return d.sendTest(ctx, stdout, stderr)
+	}
 	d.follow(ctx)
 	return 0
 }
@@ -87,55 +89,4 @@ type daemon struct {
 	output *os.File      // receives the scripts' output if debug is set
 	limit  time.Duration // timeout for one script
 	pause  time.Duration // delay before reconnecting to cmand
-}
-
-// backlog is the number of events that can be queued while slow scripts run.
-const backlog = 1000
-
-// follow watches the cluster status and queues an event for each change, until ctx is done. A separate
-// goroutine runs the scripts for the events, one at a time.
-func (d *daemon) follow(ctx context.Context) {
-	queue := make(chan event, backlog)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	tracked := incidents{open: map[string]*incident{}}
-	wg.Go(func() {
-		tick := time.Tick(time.Second)
-		for {
-			select {
-			case <-tick:
-				for _, ev := range tracked.due(time.Now()) {
-					d.notify(ctx, ev)
-				}
-			case ev := <-queue:
-				d.notify(ctx, ev)
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	var last *cluster.Status
-	silent := false
-	for ctx.Err() == nil {
-		err := d.client.Watch(ctx, func(ev wire.Event) error {
-			silent = false
-			if last != nil {
-				for _, happened := range compare(*last, ev.Status) {
-					select {
-					case queue <- happened:
-					default:
-						d.log.Warn("dropped an event because the scripts are too slow", "event", happened.text)
-					}
-				}
-			}
-			last = &ev.Status
-			tracked.observe(ev.Status, time.Now())
-			return nil
-		})
-		if !silent && ctx.Err() == nil && !errors.Is(err, context.Canceled) {
-			d.log.Warn("cmand is not responding; reconnecting", "err", err)
-			silent = true
-		}
-		wait.Sleep(ctx, d.pause)
-	}
 }

@@ -37,6 +37,8 @@ func (s statuses) Watch(ctx context.Context, emit func(wire.Event) error) error 
 	return ctx.Err()
 }
 
+func (s statuses) Status(context.Context) (cluster.Status, error) { return s.all[0], nil }
+
 func story() []cluster.Status {
 	all := make([]cluster.Status, 5)
 	for i := range all {
@@ -173,19 +175,20 @@ func TestExamples(t *testing.T) {
 		posted <- got
 	}))
 	defer server.Close()
-	t.Setenv("ALERT_SENT", dir+"/sent")
 	t.Setenv("ALERT_URL", server.URL)
 	var log bytes.Buffer
 	d := &daemon{dirs: scriptDirs{dir + "/none", "../../contrib/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)), limit: time.Minute}
-	before := cluster.Status{Members: []cluster.Member{{Name: "node2", ID: 2}}, Fencing: []cluster.Fencing{{Node: 2}}}
+	before := cluster.Status{Local: 1, Members: []cluster.Member{{ID: 1, Manager: true}, {Name: "node2", ID: 2}}, Fencing: []cluster.Fencing{{Node: 2}}}
 	now := before
 	now.Fencing = []cluster.Fencing{{Node: 2, Attempts: 1, LastError: `no "route"`}}
 	now.Services = []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 2}}
-	for _, ev := range compare(before, now) {
+	o := newObserver()
+	o.statusChanged(before, false, time.Now())
+	for _, ev := range o.statusChanged(now, false, time.Now()) {
 		d.notify(t.Context(), ev)
 	}
 	mailed, _ := os.ReadFile(dir + "/mailed")
-	if want := "to root: cluster: fencing node2 failed (attempt 1)\nfencing node2 failed (attempt 1): no \"route\"\n"; string(mailed) != want {
+	if want := "to root: cluster: fencing node2 failed (attempt 1)\nfencing node2 failed (attempt 1): no \"route\"\n"; !strings.HasPrefix(string(mailed), want) {
 		t.Errorf("mailed %q; want %q", mailed, want)
 	}
 	if len(posted) != 2 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -38,7 +39,7 @@ func scripts(dir string) ([]string, error) {
 	return all, err
 }
 
-// notify runs the scripts for one event, one at a time. It ignores their exit statuses.
+// notify runs the scripts for one event, one at a time. It only logs their failures.
 func (d *daemon) notify(ctx context.Context, ev event) {
 	if ev.cman != "" {
 		environment := []string{"CMAN_NOTIFICATION=" + ev.cman}
@@ -50,6 +51,16 @@ func (d *daemon) notify(ctx context.Context, ev event) {
 		}
 		d.all(ctx, d.dirs.cman, environment)
 	}
+	environment := d.variables(ev)
+	d.all(ctx, d.dirs.alert, environment)
+	d.all(ctx, filepath.Join(d.dirs.alert, ev.kind), environment)
+	if carriesAlarm := ev.kind != "alarm" && ev.environment["ALARM"] != ""; carriesAlarm {
+		d.all(ctx, filepath.Join(d.dirs.alert, "alarm"), environment)
+	}
+}
+
+// variables returns the environment of the alert.d scripts.
+func (d *daemon) variables(ev event) []string {
 	environment := []string{"ALERT=" + ev.kind, "ALERT_TEXT=" + ev.text, "ALERT_QUORUM=" + ev.quorum}
 	members := map[string]string{"alert": ev.kind, "text": ev.text, "quorum": ev.quorum}
 	for key, value := range ev.environment {
@@ -60,9 +71,7 @@ func (d *daemon) notify(ctx context.Context, ev event) {
 	if err != nil {
 		d.log.Error("cannot write an event as JSON", "err", err)
 	}
-	environment = append(environment, "ALERT_JSON="+string(text))
-	d.all(ctx, d.dirs.alert, environment)
-	d.all(ctx, filepath.Join(d.dirs.alert, ev.kind), environment)
+	return append(environment, "ALERT_JSON="+string(text))
 }
 
 func (d *daemon) all(ctx context.Context, dir string, environment []string) {
@@ -71,26 +80,28 @@ func (d *daemon) all(ctx context.Context, dir string, environment []string) {
 		d.log.Error("cannot read the script directory", "err", err)
 	}
 	for _, path := range paths {
-		d.run(ctx, path, environment)
+		if d.debug {
+			d.log.Info("starting", "script", path)
+		}
+		if err := d.execute(ctx, path, environment); err != nil {
+			d.log.Warn("a script has failed", "script", path, "err", err)
+		}
 	}
 }
 
-// run runs one script. If it is still running after d.limit, it is killed together with its child
+// execute runs one script. If it is still running after d.limit, it is killed together with its child
 // processes.
-func (d *daemon) run(ctx context.Context, path string, environment []string) {
+func (d *daemon) execute(ctx context.Context, path string, environment []string) error {
 	ctx, cancel := context.WithTimeout(ctx, d.limit)
 	defer cancel()
 	cmd := exec.Command(path)
 	cmd.Env = append(os.Environ(), environment...)
 	if d.debug {
 		cmd.Stdout, cmd.Stderr = d.output, d.output
-		d.log.Info("starting", "script", path)
 	}
 	err := proc.Run(ctx, cmd)
-	switch {
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		d.log.Warn("a script was killed because it took too long", "script", path, "limit", d.limit)
-	case d.debug:
-		d.log.Info("finished", "script", path, "err", err)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("killed because it took longer than %v", d.limit)
 	}
+	return err
 }

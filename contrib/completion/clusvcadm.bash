@@ -29,10 +29,11 @@ _clusvcadm() {
 		--reboot) printf '%s\n' all localhost && _clusvcadm_members ;;
 		--*-timeout | --bandwidth | --disk | --to) ;;
 		--drain | --undrain) _clusvcadm_members ;;
-		-*M | --abort | --console | --force-off | --hold | --move-disk | --pause | --reset | --resume | --sync) _clusvcadm_services | grep ^vm: ;;
+		-*M | --migrate | --abort | --console | --force-off | --hold | --move-disk | --pause | --reset | --resume | --sync) _clusvcadm_services | grep ^vm: ;;
+		--disable | --enable | --freeze | --relocate | --restart | --shutdown | --start | --stop | --unfreeze) _clusvcadm_services ;;
 		-*[mn]) _clusvcadm_members ;;
 		-*[cdeRrsUZ]) _clusvcadm_services ;;
-		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --bandwidth --boot-timeout --cancel-reboot --console --disk --drain --dry-run --force --force-off --hold --hold-timeout --hook-timeout --if-needed --maintenance --move-disk --no-wait --pause --rebalance --reboot --reset --resume --stop-vms --sync --to --undrain ;;
+		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --bandwidth --boot-timeout --cancel-reboot --console --disk --drain --dry-run --force --force-off --hold --hold-timeout --hook-timeout --if-needed --maintenance --move-disk --no-wait --pause --rebalance --reboot --reset --resume --stop-vms --sync --to --undrain --disable --enable --freeze --migrate --relocate --restart --shutdown --start --stop --unfreeze ;;
 		esac
 	)
 }

@@ -1,2 +1,2 @@
 # Completion of cmannotifyd(8) for bash(1).
-complete -W '-d -f -h -V' cmannotifyd
+complete -W '-d -f -h -V --test' cmannotifyd

@@ -3,6 +3,18 @@
 groups:
   - name: fangnetz
     rules:
+      - alert: ClusterAlarm
+        expr: max without (instance, rule) (fangnetz_alarm{rule="ClusterAlarm"})
+        for: 1m
+        annotations: {summary: "{{ $labels.code }}: {{ $labels.subject }}; cmand doctor shows the cause and what to do"}
+      - alert: ClusterLastingAlarm
+        expr: max without (instance, rule) (fangnetz_alarm{rule="ClusterLastingAlarm"})
+        for: 5m
+        annotations: {summary: "{{ $labels.code }}: {{ $labels.subject }}; cmand doctor shows the cause and what to do"}
+      - alert: ClusterReminder
+        expr: max without (instance, rule) (fangnetz_alarm{rule="ClusterReminder"})
+        for: 60m
+        annotations: {summary: "{{ $labels.code }}: {{ $labels.subject }}; cmand doctor shows the cause and what to do"}
       - alert: ClusterQuorumLost
         expr: ha_cluster_corosync_quorate == 0
         for: 30s
@@ -33,7 +45,9 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} cannot be fenced; its services may still be running and cannot fail over"}
       - alert: ClusterResourceStopped
-        expr: ha_cluster_pacemaker_resources{role="stopped", managed="true", status="active"} == 0
+        expr: >-
+          ha_cluster_pacemaker_resources{role="stopped", managed="true", status="active"} == 0 unless on (instance, resource)
+          label_replace(fangnetz_alarm{code=~"service_.*"}, "resource", "$1", "subject", "(.*)")
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.resource }} is enabled but not started"}
@@ -62,7 +76,9 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.service }} has no working failover target; run cmand doctor"}
       - alert: ClusterServicesUnprotected
-        expr: fangnetz_services_unprotected > 0
+        expr: >-
+          fangnetz_services_unprotected > 0 unless on (instance)
+          (fangnetz_alarms unless on (instance) fangnetz_alarm{code="unprotected"})
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} of the services would not survive a node failure; run cmand doctor"}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
@@ -59,13 +58,8 @@ var comparisons = []comparison{
 		missing: "an iSCSI session with %[1]s exists on %[2]s but not on %[3]s"},
 }
 
-// askew is the largest tolerated difference between a node's clock and the clocks of the majority. cmand's own
-// clock warning uses the same limit.
-const askew = 5 * time.Second
-
-// Compare returns the findings that come from comparing the nodes with each other, and from the status of the
-// running cluster.
-func Compare(all []cluster.Examination, st cluster.Status) []cluster.Finding {
+// Compare returns the findings that come from comparing the nodes with each other.
+func Compare(all []cluster.Examination) []cluster.Finding {
 	var found []cluster.Finding
 	report := func(check, severity, command, text string) {
 		found = append(found, cluster.Finding{Severity: severity, Check: check, Text: text, Command: command})
@@ -94,15 +88,6 @@ func Compare(all []cluster.Examination, st cluster.Status) []cluster.Finding {
 			case len(without) > 0 && c.missing != "":
 				report(c.subject, c.severity, fill(c.command, what), fmt.Sprintf(c.missing, what, spread(who, true), strings.Join(without, ", ")))
 			}
-		}
-	}
-	for _, m := range st.Members {
-		if m.ClockOffset == nil {
-			continue
-		}
-		if off := time.Duration(*m.ClockOffset) * time.Millisecond; off.Abs() > askew {
-			found = append(found, cluster.Finding{Severity: cluster.FoundWarning, Node: m.Name, Check: "clocks", Command: "chronyc makestep || systemctl restart systemd-timesyncd",
-				Text: fmt.Sprintf("this node's clock differs from the other nodes by %v", off.Round(100*time.Millisecond))})
 		}
 	}
 	return append(found, groups(all)...)

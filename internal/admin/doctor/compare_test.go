@@ -3,6 +3,7 @@ package doctor
 import (
 	"testing"
 
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -26,12 +27,12 @@ func TestCompare(t *testing.T) {
 		"a volume group":       {facts{"volume group": {"u": "vg"}}, facts{"volume group": {"u": "vg"}}, "warning lvm n1, n2 share volume group vg"},
 		"volume groups of one": {facts{"volume group": {"u": "vg"}}, facts{"volume group": {"w": "vg"}}, ""},
 	} {
-		got := Compare([]cluster.Examination{{Node: "n1", Facts: tc.one}, {Node: "n2", Facts: tc.two}}, cluster.Status{Members: []cluster.Member{{Name: "n1", ClockOffset: &right}, {Name: "n2"}}})
+		got := Compare([]cluster.Examination{{Node: "n1", Facts: tc.one}, {Node: "n2", Facts: tc.two}})
 		if tc.want == "" && len(got) > 0 || tc.want != "" && (len(got) != 1 || !found(got, tc.want)) {
 			t.Errorf("%s: %+v; want %q", fact, got, tc.want)
 		}
 	}
-	got := Compare(nil, cluster.Status{Members: []cluster.Member{{Name: "n1", ClockOffset: &ahead}}})
+	got := WithAlarms(nil, alarm.Facts{Status: cluster.Status{Lasting: []string{}, Members: []cluster.Member{{Name: "n1", ClockOffset: &ahead}, {Name: "n2", ClockOffset: &right}}}})
 	if len(got) != 1 || got[0].Node != "n1" || !found(got, "warning clocks by -1m1.5s") {
 		t.Errorf("a clock: %+v", got)
 	}

@@ -96,14 +96,14 @@ type check struct {
 // checks returns all checks, in the order in which their findings are shown.
 func checks() []check {
 	return []check{
-		{"quorum", quorum}, {"releases", releases}, {OldCode, oldCode}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
+		{"quorum", localAlarms}, {"releases", releases}, {OldCode, oldCode}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
 		{"names", names}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins}, {"direct path", directPath},
 		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdogDevice}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},
 		{"outages", outages}, {"witness", witnessStorage},
 		// The readiness check is last, because its findings alone can reach maxFindings.
-		{"start guard", startGuard},
+		{"start guard", startGuard}, {"guest access", guestAccess},
 		{"readiness", vmReadiness},
 	}
 }
@@ -200,11 +200,15 @@ func (n *notes) advise(command, format string, args ...any) {
 func (n *notes) report(severity, command, text string) { n.add(n.check, severity, command, text) }
 
 func (n *notes) add(check, severity, command, text string) {
-	text = strings.Join(strings.Fields(n.host.Conf.Secrets.Redact(text)), " ")
+	n.addFinding(cluster.Finding{Severity: severity, Check: check, Text: text, Command: command})
+}
+
+func (n *notes) addFinding(f cluster.Finding) {
+	text := strings.Join(strings.Fields(n.host.Conf.Secrets.Redact(f.Text)), " ")
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "..."
 	}
-	f := cluster.Finding{Severity: severity, Node: n.host.Node.Name, Check: check, Text: text, Command: n.host.Conf.Secrets.Redact(command)}
+	f.Node, f.Text, f.Command = n.host.Node.Name, text, n.host.Conf.Secrets.Redact(f.Command)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !slices.Contains(n.found, f) {

@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/mounts"
 )
 
@@ -134,6 +135,9 @@ func TestFaults(t *testing.T) {
 		"hook missing":              {func(f *fixture) { delete(f.files, startguard.HookFile) }, "warning start guard start_guard is set"},
 		"no lock manager":           {func(f *fixture) { f.host.LockManager = func(string) (string, error) { return "", nil } }, "advice locks disk locking is disabled"},
 		"libvirt starts a machine":  {func(f *fixture) { f.files["/etc/libvirt/qemu/autostart/vm1.xml"] = "" }, "warning autostart enabled for vm:vm1"},
+		"no display and no agent": {func(f *fixture) {
+			f.host.Definition = func(conf.Service) (string, error) { return "<domain><name>vm1</name></domain>", nil }
+		}, "advice guest access no console for vm:vm1\nadvice guest access cannot watch vm:vm1"},
 		"a VM is not ready": {func(f *fixture) {
 			f.problems = readiness.Problems{{Severity: cluster.Blocker, Check: "bridges", Text: "no br7", Command: "ip link"},
 				{Severity: cluster.Unknown, Check: "disks", Text: "timed out", Command: "dmesg"}}
@@ -273,7 +277,7 @@ func TestDuplicateHostUUID(t *testing.T) {
 	node := func(name, uuid string) cluster.Examination {
 		return cluster.Examination{Node: name, Facts: map[string]map[string]string{"host uuid": {uuid: "libvirt"}}}
 	}
-	all := Compare([]cluster.Examination{node("a", "u1"), node("b", "u2"), node("c", "u1")}, cluster.Status{})
+	all := Compare([]cluster.Examination{node("a", "u1"), node("b", "u2"), node("c", "u1")})
 	if len(all) != 1 || !found(all, "error host uuid a, c have the same host UUID u1") || !strings.Contains(all[0].Command, "host_uuid") {
 		t.Errorf("found %+v", all)
 	}

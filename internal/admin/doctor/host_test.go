@@ -48,7 +48,8 @@ const healthyLinks = `[
 const healthyVM = `<domain type='kvm'><name>vm1</name><uuid>0b1d4c35-9a42-4000-8000-000000000001</uuid>
 <devices><emulator>/usr/bin/qemu</emulator>
 <disk type='file' device='disk'><source file='/srv/nfs/vm1.img'/></disk>
-<interface type='bridge'><source bridge='br0'/></interface></devices></domain>`
+<interface type='bridge'><source bridge='br0'/></interface>
+<graphics type='vnc'/><channel type='unix'><target name='org.qemu.guest_agent.0'/></channel></devices></domain>`
 
 // fixture is a host of files and answers that a test may spoil.
 type fixture struct {

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/host/ring"
+
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
@@ -72,21 +74,32 @@ func (h *host) listed(word string) bool {
 
 var errLoopback = errors.New("the name has only a loopback address, which other nodes cannot reach")
 
-// locate returns the address that corosync uses for a name. It prefers IPv4 to IPv6 and ignores loopback
-// addresses.
+// locate returns the address that corosync uses for a name.
 func (h *host) locate(ctx context.Context, name string) (netip.Addr, error) {
-	found, err := h.Lookup(ctx, name)
+	own, err := h.usableAddresses(ctx, name)
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	var usable []netip.Addr
+	candidates := map[string][]netip.Addr{name: own}
+	for i := 0; len(own) > 1 && i < len(h.Conf.Nodes); i++ {
+		for _, other := range addressNames(h.Conf.Nodes[i]) {
+			if found, err := h.usableAddresses(ctx, other); err == nil {
+				candidates[other] = found
+			}
+		}
+	}
+	return ring.Choose(candidates)[name], nil
+}
+
+func (h *host) usableAddresses(ctx context.Context, name string) (usable []netip.Addr, err error) {
+	found, err := h.Lookup(ctx, name)
 	for _, a := range found {
 		if a = a.Unmap(); !a.IsLoopback() {
 			usable = append(usable, a)
 		}
 	}
-	if len(usable) == 0 {
-		return netip.Addr{}, errLoopback
+	if err == nil && len(usable) == 0 {
+		err = errLoopback
 	}
-	return slices.MinFunc(usable, netip.Addr.Compare), nil
+	return usable, err
 }

@@ -23,11 +23,6 @@ func outages(ctx context.Context, h *host, out *notes) error {
 	if h.Conf.OutageTimeout == 0 || len(h.Conf.Nodes) < 2 {
 		return nil
 	}
-	if h.Status != nil {
-		if st, err := h.Status(ctx); err == nil && st.OutageProblem != "" {
-			out.warn("clustat", "outage_timeout is not in effect: %s", st.OutageProblem)
-		}
-	}
 	if h.Watchdog != nil {
 		if armed, err := h.Watchdog(ctx); err == nil && !armed.Verifies {
 			out.warn("clusvcadm --reboot "+h.Node.Name, "outage_timeout is not in effect: the watchdog process is that of release 0.6")

@@ -15,7 +15,7 @@ func TestQuorum(t *testing.T) {
 	for quorate, want := range map[bool]int{true: 0, false: 1} {
 		h := Host{Conf: &conf.Config{}, Node: &conf.Node{Name: "a"}}
 		h.Status = func(context.Context) (cluster.Status, error) { return cluster.Status{Quorate: quorate}, nil }
-		if got := examine(t.Context(), h, []check{{"quorum", quorum}}, time.Minute).Findings; len(got) != want {
+		if got := examine(t.Context(), h, []check{{"quorum", localAlarms}}, time.Minute).Findings; len(got) != want {
 			t.Errorf("quorate = %v: %v", quorate, got)
 		}
 	}
@@ -27,7 +27,7 @@ func TestQuorumNamesTheLocalProblem(t *testing.T) {
 	h.Status = func(context.Context) (cluster.Status, error) {
 		return cluster.Status{Members: []cluster.Member{{Local: true, Problem: problem}, {Problem: "other"}}}, nil
 	}
-	got := fmt.Sprint(examine(t.Context(), h, []check{{"quorum", quorum}}, time.Minute).Findings)
+	got := fmt.Sprint(examine(t.Context(), h, []check{{"quorum", localAlarms}}, time.Minute).Findings)
 	if !strings.Contains(got, problem) || strings.Contains(got, "network") {
 		t.Errorf("findings = %s, want %q as the only cause", got, problem)
 	}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -115,4 +116,29 @@ func (n *notes) problem(p readiness.Problem, services []string) {
 		subject += effect.text + ": "
 	}
 	n.add(p.Check, cmp.Or(effect.severity, cluster.FoundWarning), p.Command, subject+p.Text)
+}
+
+// guestAccess names the VMs that lack a device which is needed in an emergency, because adding it takes a restart.
+func guestAccess(_ context.Context, h *host, out *notes) error {
+	var noDisplay, noChannel []string
+	for _, m := range h.vms() {
+		if unreadable := m.domain.Name == ""; unreadable {
+			continue
+		}
+		if types, _ := m.domain.Displays(); !slices.Contains(types, "vnc") {
+			noDisplay = append(noDisplay, m.FullName())
+		}
+		if !m.domain.HasAgentChannel() {
+			noChannel = append(noChannel, m.FullName())
+		}
+	}
+	if len(noDisplay) > 0 {
+		out.advise("virt-xml NAME --add-device --graphics vnc,listen=none # applies at the next start",
+			"without a VNC display, luci has no console for %s", cluster.Abbreviate(noDisplay))
+	}
+	if len(noChannel) > 0 {
+		out.advise("virt-xml NAME --add-device --channel unix,target.type=virtio,target.name=org.qemu.guest_agent.0 # applies at the next start",
+			"without an agent channel, heartbeat and ready cannot watch %s", cluster.Abbreviate(noChannel))
+	}
+	return nil
 }

@@ -8,9 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"fangnetz/internal/host/ring"
 
 	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/host/audit"
@@ -18,6 +21,7 @@ import (
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/proc"
 	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
 )
@@ -35,6 +39,8 @@ type Question struct {
 	// OfferKeys asks for the SSH keys that the logins to Login lack. Trust has host keys for known_hosts, by node.
 	OfferKeys bool              `json:",omitempty"`
 	Trust     map[string]string `json:",omitempty"`
+	// Corosync asks only whether a corosync runs that no cmand with this runtime directory has started.
+	Corosync string `json:",omitempty"`
 	// BMC asks only for the identity of a BMC.
 	BMC *Node `json:",omitempty"`
 }
@@ -70,6 +76,8 @@ func Examine(ctx context.Context, q Question) Answer {
 		return q.Exchange.run(ctx)
 	case q.Witness != nil:
 		return Answer{Witness: new(witness.Host{}.Do(ctx, *q.Witness))}
+	case q.Corosync != "":
+		return otherCorosync(q.Corosync)
 	case q.Watchdog:
 		return loadWatchdog(ctx, "")
 	case q.OfferKeys:
@@ -108,6 +116,14 @@ func Examine(ctx context.Context, q Question) Answer {
 	return a
 }
 
+func otherCorosync(runDir string) (a Answer) {
+	pid, _ := proc.Daemon{LockFile: ring.LockFile}.PID() // cmand reports an unreadable lock when it starts
+	if pid != 0 && !proc.HasArgument(pid, filepath.Join(runDir, ring.ConfName)) {
+		a.Problems = []string{fmt.Sprintf("another corosync runs as process %d, so the host may be a node of a Pacemaker or Proxmox cluster; if it is not, run systemctl disable --now corosync", pid)}
+	}
+	return a
+}
+
 // MissingKeys describes an error for which ssh.LacksKeys is true.
 const MissingKeys = "an SSH key is missing or refused; use ssh-copy-id, or let --setup or --joinnode install it, on a terminal and without --dry-run"
 
@@ -115,6 +131,7 @@ const MissingKeys = "an SSH key is missing or refused; use ssh-copy-id, or let -
 func (a *Answer) resolve(ctx context.Context, names []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
+	candidates := map[string][]netip.Addr{}
 	for i, found := range wait.Map(names, len(names), func(name string) []netip.Addr {
 		found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // an error leaves it empty
 		return found
@@ -131,9 +148,10 @@ func (a *Answer) resolve(ctx context.Context, names []string) {
 		case len(usable) == 0:
 			a.Problems = append(a.Problems, fmt.Sprintf("the name %s resolves to a loopback address; give it its cluster address in /etc/hosts", names[i]))
 		default:
-			a.Addresses[names[i]] = slices.MinFunc(usable, netip.Addr.Compare)
+			candidates[names[i]] = usable
 		}
 	}
+	a.Addresses = ring.Choose(candidates)
 }
 
 func dial(ctx context.Context, name string) error {

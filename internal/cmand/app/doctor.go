@@ -99,7 +99,7 @@ func (v *visit) collect(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot run any checks until this error is fixed: %w", err)
 	}
-	v.take([]cluster.Examination{found}, cluster.Status{})
+	v.take([]cluster.Examination{found})
 	if !running {
 		v.add(cluster.FoundWarning, found.Node, "cmand", "systemctl start cmand; journalctl -u cmand", "cmand is not running, so only this node was checked, using "+v.paths.config)
 	}
@@ -136,30 +136,23 @@ func (v *visit) all(ctx context.Context, st cluster.Status) error {
 		return err
 	}
 	defer v.progress.step("the failure of each node")()
-	// Read the status again, because the checks have updated it.
-	if now, err := v.client.Status(ctx); err == nil {
-		st = now
-	}
-	v.take(a.Nodes, st)
-	var report cluster.Protection
-	v.findings = append(v.findings, doctor.Protection(ctx, st, func(ctx context.Context) (_ cluster.Protection, err error) {
-		report, err = v.client.Protection(ctx)
-		return report, err
-	})...)
-	v.findings = append(v.findings, doctor.UnprovenWatchdogs(report, a.Nodes)...)
+	v.take(a.Nodes)
 	for _, n := range a.Silent {
 		v.add(cluster.FoundError, n.Node, "cmand", "ssh "+n.Node+" systemctl status cmand", "this node was not checked: "+n.Problem)
 	}
-	v.findings = append(v.findings, asked...)
+	facts, _ := v.client.Facts(ctx) // an error becomes an alarm
+	if v.findings = doctor.WithAlarms(append(v.findings, asked...), facts); facts.Report != nil {
+		v.findings = append(v.findings, doctor.UnprovenWatchdogs(*facts.Report, a.Nodes)...)
+	}
 	return nil
 }
 
-func (v *visit) take(all []cluster.Examination, st cluster.Status) {
+func (v *visit) take(all []cluster.Examination) {
 	for _, e := range all {
 		v.nodes = append(v.nodes, e.Node)
 		v.findings = append(v.findings, e.Findings...)
 	}
-	v.findings = append(v.findings, doctor.Compare(all, st)...)
+	v.findings = append(v.findings, doctor.Compare(all)...)
 }
 
 func (v *visit) add(severity, node, check, command, text string) {
@@ -243,6 +236,9 @@ func (v *visit) text(w io.Writer) error {
 	for _, f := range doctor.Condense(doctor.Merge(v.findings)) {
 		count[f.Severity] += 1 + len(f.Others)
 		fmt.Fprintf(w, "%s: %s: %s\n", f.Severity, cmp.Or(f.Node, "all nodes"), f.Text)
+		if f.Action != "" {
+			fmt.Fprintf(w, "    %s\n", f.Action)
+		}
 		if f.Command != "" {
 			fmt.Fprintf(w, "    # %s\n", f.Command)
 		}

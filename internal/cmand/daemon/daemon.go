@@ -271,6 +271,7 @@ type Daemon struct {
 
 	resized    chan struct{} // signaled when the size of a VM or of this node may have changed
 	protection protectionCache
+	alarms     alarmFacts
 	history    *history
 
 	files sync.WaitGroup // goroutines that write files or apply a configuration, and may hang on a disk
@@ -393,6 +394,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.monitor.Run(inner) })
 	d.wg.Go(func() { d.monitorSizes(inner) })
 	d.wg.Go(func() { d.monitorLoad(inner) })
+	d.wg.Go(func() { d.followAlarms(inner) })
 	d.startAudits(inner)
 	if d.o.Storage != nil {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })

@@ -34,7 +34,12 @@ func (s *recordSyncer) Details(ctx context.Context, service string) (cluster.VMD
 	if err != nil {
 		return cluster.VMDetails{}, fmt.Errorf("cannot read the record of %s: %w", service, err)
 	}
-	details := cluster.VMDetails{Interfaces: domxml.InterfacesOf(keeper.Definition(svc)), Snapshots: []cluster.VMSnapshot{}}
+	definition := keeper.Definition(svc)
+	details := cluster.VMDetails{Interfaces: domxml.InterfacesOf(definition), Snapshots: []cluster.VMSnapshot{}}
+	if domain, err := domxml.Parse(definition); err == nil {
+		types, listens := domain.Displays()
+		details.NoDisplay, details.NoViewer = len(types) == 0, !listens
+	}
 	for _, snapshot := range record.Snapshots {
 		created, state := domxml.SnapshotOf(snapshot.XML)
 		details.Snapshots = append(details.Snapshots, cluster.VMSnapshot{Name: snapshot.Name, Created: created, State: state, Current: snapshot.Current})

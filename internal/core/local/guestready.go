@@ -10,6 +10,9 @@ import (
 // readyInterval is the time between two probes of the booting guests.
 const readyInterval = 500 * time.Millisecond
 
+// overdueRounds is the number of those intervals between two probes of a guest that has missed its ready_timeout.
+const overdueRounds = 20
+
 // ProbeReady is the task that finds out whether a booting guest is ready. Its result is rgmanager.Done.
 type ProbeReady struct{ Report rgmanager.GuestReady }
 
@@ -21,6 +24,7 @@ func (a ProbeReady) String() string       { return "probe readiness of " + a.Rep
 type bootProbe struct {
 	running  bool
 	failures int
+	skipped  int // rounds since the last probe
 }
 
 // probeBooting probes the guests whose readiness the cluster awaits, and schedules the next round if there are any.
@@ -39,10 +43,13 @@ func (c *Core) probeBooting() {
 		if c.booting == nil {
 			c.booting, c.readyAt = map[rgmanager.GuestReady]bootProbe{}, c.now.Add(readyInterval)
 		}
-		if !before[report].running {
+		probe := before[report]
+		probe.skipped++
+		if due := !m.Services[name].Unready || probe.skipped >= overdueRounds; due && !probe.running {
+			probe.running = true
 			c.start(c.task(ProbeReady{report}, ""))
 		}
-		c.booting[report] = bootProbe{true, before[report].failures}
+		c.booting[report] = probe
 	}
 }
 
@@ -64,5 +71,5 @@ func (c *Core) readyProbed(a ProbeReady, ev rgmanager.Event) {
 	} else if probe.failures++; probe.failures%logEvery == 1 {
 		c.log(LevelInfo, "not ready yet", "service", a.Report.Service, "reason", c.Conf().Secrets.Redact(end.Error))
 	}
-	c.booting[a.Report] = bootProbe{false, probe.failures}
+	c.booting[a.Report] = bootProbe{failures: probe.failures}
 }

@@ -26,6 +26,11 @@ func (e GuestReady) String() string { return fmt.Sprintf("ready %s on %d", e.Ser
 
 func (s *service) booting() bool { return s.Boot.On != 0 && s.startedOn(s.Boot.On) }
 
+// overdue reports whether a started guest has missed its ready_timeout, and has not become ready since.
+func (s *service) overdue() bool {
+	return s.Unready && s.State == cluster.Started && s.guest().ProbesReady()
+}
+
 // hasReadiness reports whether a VM is ready later than it is started.
 func (s *service) hasReadiness() bool { return s.guest().ProbesReady() || s.guest().ReadyDelay > 0 }
 
@@ -33,6 +38,9 @@ func (s *service) hasReadiness() bool { return s.guest().ProbesReady() || s.gues
 // is false if none is awaited.
 func (m *Manager) AwaitedReady(name string) (GuestReady, bool) {
 	s := m.Services[name]
+	if s != nil && s.overdue() && m.unattended(s) {
+		return GuestReady{s.Owner, name, s.LastOp}, true
+	}
 	if s == nil || !s.booting() || s.Boot.Delay != (Op{}) {
 		return GuestReady{}, false
 	}
@@ -41,6 +49,7 @@ func (m *Manager) AwaitedReady(name string) (GuestReady, bool) {
 
 // beginBoot is called when a start has succeeded.
 func (m *Manager) beginBoot(s *service) {
+	s.Unready = m.protocol >= featureUnready && s.Turn.Over && s.guest().ProbesReady()
 	if s.hasReadiness() && !s.Turn.Over {
 		s.Boot = boot{On: s.Owner, Start: s.LastOp}
 	}
@@ -57,8 +66,14 @@ func (m *Manager) followBoot(s *service) {
 }
 
 func (m *Manager) guestReady(ev GuestReady) {
-	if awaited, ok := m.AwaitedReady(ev.Service); ok && awaited == ev {
-		m.delayReadiness(m.Services[ev.Service])
+	awaited, ok := m.AwaitedReady(ev.Service)
+	switch s := m.Services[ev.Service]; {
+	case !ok || awaited != ev:
+	case s.Unready:
+		s.Unready = false
+		m.becomeReady(s)
+	default:
+		m.delayReadiness(s)
 	}
 }
 

@@ -47,10 +47,16 @@ func (m *Manager) applyGuests(ev Event) {
 	}
 }
 
-// ProbedGuests returns the started VMs of a node that are booting or have a heartbeat.
+// needsPings reports whether the owner pings the guest agent. For ready="agent", it only looks for the channel.
+func (s *service) needsPings() bool {
+	g := s.guest()
+	return g.Heartbeat || g.ReadyAgent && g.ReadyProgram == "" && (s.Agent == "" || s.Agent == cluster.AgentNoChannel)
+}
+
+// ProbedGuests returns the started VMs of a node that are not ready yet or have a heartbeat.
 func (m *Manager) ProbedGuests(id cluster.NodeID) (names []string) {
 	for _, s := range m.probedGuests {
-		if s.startedOn(id) && (s.booting() || s.guest().Heartbeat) {
+		if s.startedOn(id) && (s.booting() || s.overdue() || s.needsPings()) {
 			names = append(names, s.name)
 		}
 	}
@@ -60,7 +66,7 @@ func (m *Manager) ProbedGuests(id cluster.NodeID) (names []string) {
 // WatchesHeartbeat reports whether a node must ping the agent of a VM now.
 func (m *Manager) WatchesHeartbeat(name string, id cluster.NodeID) bool {
 	s := m.Services[name]
-	configured := s != nil && s.guest().Heartbeat
+	configured := s != nil && s.needsPings()
 	return configured && s.startedOn(id) && m.unattended(s)
 }
 

@@ -22,6 +22,7 @@ const (
 	featureKilled           = 14 // a kill by the watchdog process is no failure of the guest
 	featureServices         = 14 // retries, readiness and fault_fencing cover <service>s, and a reboot clears a failed stop
 	featureDisks            = 14 // kept locks, common disks, refusals before a restart, and interrupted holds
+	featureUnready          = 14 // a guest is still probed after its ready_timeout
 )
 
 // TracksDisks reports whether all members support featureDisks.
@@ -55,6 +56,11 @@ func (m *Manager) speak(protocol int) {
 		}
 		for _, n := range m.allNodes {
 			n.Health.Locked, n.Health.Rivals, n.Health.Degraded = nil, nil, nil
+		}
+	}
+	if m.protocol < featureUnready {
+		for _, s := range m.order {
+			s.Unready = false
 		}
 	}
 	if m.protocol < featureReadStamp {

@@ -52,6 +52,9 @@ func (t *dryRun) endRebootTask(a RebootTask) {
 			t.Steps = append(t.Steps, "drain "+name)
 			t.Warnings = append(t.Warnings, t.m.rebootRisks(a.On)...)
 		}
+		for _, text := range facts.Warnings {
+			t.Warnings = append(t.Warnings, "on "+name+", "+text)
+		}
 	case cluster.RebootUpgrading:
 		if len(facts.Hooks) > 0 {
 			t.Steps = append(t.Steps, "run the hooks on "+name+": "+strings.Join(facts.Hooks, ", "))

@@ -129,6 +129,8 @@ type activity struct {
 	// Backoff counts recent failures. FaultTimer is the timer for fault_timeout.
 	Backoff    backoff `json:",omitzero"`
 	FaultTimer Op      `json:",omitzero"`
+	// Unready is set from the expiry of ready_timeout until the guest is ready. It delays nothing.
+	Unready bool `json:",omitempty" since:"14"`
 	// Boot and Turn are the service's part in the start order.
 	Boot boot      `json:",omitzero"`
 	Turn startTurn `json:",omitzero"`

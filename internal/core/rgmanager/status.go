@@ -72,9 +72,10 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		svc.Suspended = svc.Incident != nil && s.Impairment.Fault == cluster.FaultSuspended // without an incident, the report may be old
 		m.showReadiness(&svc, s, online, anyProblems)
 		svc.PendingMove, svc.Busy, svc.DiskMove = m.pendingMove(s, online), s.Busy, s.DiskMove
-		if svc.WaitsFor, svc.Booting = s.waitsFor(), s.booting(); s.guest().Heartbeat {
+		if svc.WaitsFor, svc.Booting = s.waitsFor(), s.booting(); s.needsPings() {
 			svc.Agent = s.Agent
 		}
+		svc.Unready = s.overdue()
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		st.Services = append(st.Services, svc)
 	}

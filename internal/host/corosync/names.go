@@ -2,7 +2,6 @@ package corosync
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"fangnetz/internal/host/ring"
 )
 
 // resolver resolves a node's host name to addresses.
@@ -70,8 +71,8 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 			answers <- a
 		}()
 	}
-	found, failed = Addresses{}, map[string]error{}
-	several := map[string][]netip.Addr{} // names with more than one usable address
+	failed = map[string]error{}
+	candidates := map[string][]netip.Addr{}
 	silent := func(which func(name string) bool) {
 		for name := range waiting {
 			if which(name) {
@@ -88,10 +89,8 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 			case !waiting[a.name]: // the lookup has already timed out
 			case a.err != nil:
 				failed[a.name] = a.err
-			case len(a.addrs) > 1:
-				several[a.name] = a.addrs
 			default:
-				found[a.name] = a.addrs[0]
+				candidates[a.name] = a.addrs
 			}
 			delete(waiting, a.name)
 		case <-soon:
@@ -102,34 +101,10 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 	}
 	for name := range failed {
 		if a, ok := known[name]; ok {
-			found[name] = a
+			candidates[name] = []netip.Addr{a}
 		}
 	}
-	others := slices.Collect(maps.Values(found))
-	for name, all := range several {
-		found[name] = nearest(all, others)
-	}
-	return found, failed
-}
-
-// nearest returns the candidate address that shares the longest prefix with one of the other nodes'
-// addresses, or the first such candidate on a tie. A host's own name may resolve to all of its addresses,
-// including that of a container bridge (nss-myhostname(8)), whereas the other nodes know only the correct
-// one.
-func nearest(all, others []netip.Addr) netip.Addr {
-	common := func(a netip.Addr) (most int) {
-		for _, o := range others {
-			n := 0
-			for ; a.BitLen() == o.BitLen() && n < a.BitLen(); n++ {
-				if p, err := a.Prefix(n + 1); err != nil || !p.Contains(o) {
-					break
-				}
-			}
-			most = max(most, n)
-		}
-		return most
-	}
-	return slices.MaxFunc(all, func(a, b netip.Addr) int { return cmp.Compare(common(a), common(b)) })
+	return ring.Choose(candidates), failed
 }
 
 // usable filters and sorts the addresses found for name. If the previous address is still among them, only

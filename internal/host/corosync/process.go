@@ -9,12 +9,14 @@ import (
 	"runtime"
 	"strings"
 
+	"fangnetz/internal/host/ring"
+
 	"fangnetz/internal/model/timing"
 	"fangnetz/internal/sys/proc"
 )
 
 // lockFile is the file that corosync keeps locked while it runs. The path is compiled into corosync.
-const lockFile = "/var/run/corosync.pid"
+const lockFile = ring.LockFile
 
 // fewCPUs is the CPU count up to which corosync gets no real-time priority. It could occupy nearly all of
 // those CPUs: in a storm of join messages, its main thread and knet's sending and receiving threads are all

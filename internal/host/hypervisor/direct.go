@@ -16,6 +16,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
 )
 
 // listAddresses prints the addresses on which QEMU may listen. A secondary address may belong to a service, and
@@ -131,7 +132,7 @@ func directEndpoint(ctx context.Context, r remote, network netip.Prefix) (endpoi
 	if !ok {
 		return endpoint{}, errors.New("cannot list the target's addresses over this connection")
 	}
-	list, err := shell.Output(ctx, bourne(listAddresses+" && { "+listPorts+"; }"), "")
+	list, err := shell.Output(ctx, ssh.Script(listAddresses+" && { "+listPorts+"; }"), "")
 	if err != nil {
 		return endpoint{}, fmt.Errorf("cannot list the target's addresses: %w", err)
 	}

@@ -108,7 +108,7 @@ func askTarget(conn *ssh.Conn, q pathQuestion) (a pathAnswer, answered bool) {
 	}
 	stdin, err1 := s.StdinPipe()
 	stdout, err2 := s.StdoutPipe()
-	started := errors.Join(err1, err2) == nil && s.Start(bourne("PATH=$PATH:/usr/local/sbin:/usr/sbin; echo; exec cmand "+ListenCommand)) == nil
+	started := errors.Join(err1, err2) == nil && s.Start(ssh.Script("PATH=$PATH:/usr/local/sbin:/usr/sbin; echo; exec cmand "+ListenCommand)) == nil
 	if !started || json.NewEncoder(stdin).Encode(q) != nil {
 		return a, false
 	}

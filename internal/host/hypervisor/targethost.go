@@ -30,7 +30,7 @@ func checkTargetHost(ctx context.Context, r remote, node string) error {
 	if peer, _ := netip.ParseAddrPort(conn.RemoteAddr().String()); len(wanted) == 0 || isWanted(peer.Addr()) {
 		return nil
 	}
-	list, _ := conn.Output(ctx, bourne("PATH=$PATH:/usr/sbin:/sbin; ip -o address show"), "")
+	list, _ := conn.Output(ctx, ssh.Script("PATH=$PATH:/usr/sbin:/sbin; ip -o address show"), "")
 	var found []netip.Addr
 	for _, m := range listedAddress.FindAllStringSubmatch(list, -1) {
 		a, _ := netip.ParseAddr(m[1]) // an invalid address matches none

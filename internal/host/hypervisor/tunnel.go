@@ -126,7 +126,7 @@ func (t *tunnel) firstSteps(ctx context.Context, socketDir string) []func() erro
 	return []func() error{
 		func() (err error) { t.libvirtd, err = findLibvirtd(ctx, t.ssh); return err },
 		func() error {
-			if err := t.ssh.Run(ctx, bourne(socketDirScript(socketDir))); err != nil {
+			if err := t.ssh.Run(ctx, ssh.Script(socketDirScript(socketDir))); err != nil {
 				return fmt.Errorf("cannot create the migration socket directory: %w", err)
 			}
 			return nil
@@ -152,9 +152,6 @@ func findLibvirtd(ctx context.Context, r remote) (string, error) {
 		return path, err
 	})
 }
-
-// bourne returns a command that runs script with sh, whatever the login shell is.
-func bourne(script string) string { return "sh -c " + ssh.Quote(script) }
 
 func firstSocket(r remote) (string, error) {
 	var err error
@@ -289,7 +286,7 @@ func (t *tunnel) close(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if !t.arrived {
-		t.ssh.Run(ctx, bourne("rm -f "+ssh.Quote(t.mig)))
+		t.ssh.Run(ctx, ssh.Script("rm -f "+ssh.Quote(t.mig)))
 	}
 	for _, r := range t.streams {
 		r.Close()

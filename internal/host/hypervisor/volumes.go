@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/ssh"
 )
 
 // volumeTimeout is the timeout for LVM commands, which block while DLM waits for quorum or fencing.
@@ -291,7 +292,7 @@ func makeExclusive(ctx context.Context, volumes []storage.Volume, owner, other s
 }
 
 func remoteShell(r remote) storage.Shell {
-	return func(ctx context.Context, script string) (string, error) { return "", r.Run(ctx, bourne(script)) }
+	return func(ctx context.Context, script string) (string, error) { return "", r.Run(ctx, ssh.Script(script)) }
 }
 
 // peerShells returns a shell for each other node, by node name. Each connects as a migration of the VM

@@ -188,3 +188,15 @@ func (h Host) runHook(ctx context.Context, run int64, path string) error {
 	}
 	return nil
 }
+
+// skippedHooks describes the files that would be hooks if they were executable.
+func (h Host) skippedHooks() (warnings []string) {
+	entries, _ := os.ReadDir(h.HookDir) // Host.hooks reports the errors
+	for _, e := range entries {
+		path := filepath.Join(h.HookDir, e.Name())
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 == 0 && !leftover.MatchString(e.Name()) {
+			warnings = append(warnings, "the hook "+path+" is not executable, and will not run")
+		}
+	}
+	return warnings
+}

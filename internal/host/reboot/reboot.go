@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -28,13 +29,16 @@ type Host struct {
 
 // Facts returns what the cluster must know before it reboots this host.
 func (h Host) Facts(ctx context.Context) cluster.RebootFacts {
-	facts := cluster.RebootFacts{Reasons: outdated.RebootReasons(ctx, h.Root)}
+	facts := cluster.RebootFacts{Reasons: outdated.RebootReasons(ctx, h.Root), Warnings: h.skippedHooks()}
 	hooks, err := h.hooks()
 	for _, path := range hooks {
 		facts.Hooks = append(facts.Hooks, filepath.Base(path))
 	}
 	if err == nil {
 		_, err = exec.LookPath(h.command()[0])
+	}
+	if h.staysOut(ctx) { // no refusal, because some sites start cmand by hand after each boot
+		facts.Warnings = append(facts.Warnings, "cmand is not enabled, so the node will not rejoin by itself; run systemctl enable cmand there")
 	}
 	if err == nil {
 		facts.LastCopies, err = h.lastCopies(ctx)
@@ -43,6 +47,14 @@ func (h Host) Facts(ctx context.Context) cluster.RebootFacts {
 		facts.Problem = err.Error()
 	}
 	return facts
+}
+
+// staysOut reports whether systemd is known not to start cmand at the next boot.
+func (h Host) staysOut(ctx context.Context) bool {
+	cmd, out := exec.Command("systemctl", "show", "--value", "--property=UnitFileState", "cmand.service"), proc.Head(1<<10)
+	cmd.Stdout = out
+	answered := h.command()[0] == "systemctl" && proc.Run(ctx, cmd) == nil
+	return answered && slices.Contains([]string{"disabled", "masked"}, strings.TrimSpace(out.String()))
 }
 
 func (h Host) command() []string {

@@ -14,6 +14,9 @@ type Finding struct {
 	Check    string `json:"check"`             // the check that produced the finding
 	Text     string `json:"text"`              // one sentence
 	Command  string `json:"command,omitempty"` // a command that fixes the problem or shows details
+	// Alarm and Action are set if the finding is an alarm: its code, and what to do.
+	Alarm  string `json:"alarm,omitempty"`
+	Action string `json:"action,omitempty"`
 }
 
 // Examination is the result of the doctor checks on one node. It contains no secrets.

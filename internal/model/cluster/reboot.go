@@ -152,5 +152,6 @@ type RebootFacts struct {
 	Reasons    []string `json:",omitempty"` // why the node needs a reboot
 	Hooks      []string `json:",omitempty"` // the upgrade hooks, in order
 	LastCopies []string `json:",omitempty"` // one sentence for each replica that has no other current copy
+	Warnings   []string `json:",omitempty"` // for the preview
 	Problem    string   `json:",omitempty"` // why the node cannot run its hooks or reboot
 }

@@ -33,6 +33,10 @@ type Status struct {
 	Waiting string `json:"waiting,omitempty"`
 	// OutageProblem says why a configured outage_timeout is not in effect on this node.
 	OutageProblem string `json:"outage_problem,omitempty"`
+	// LinksDown lists the cluster links over which this node cannot reach a node that it reaches otherwise.
+	LinksDown []Link `json:"links_down,omitempty"`
+	// Lasting has the sorted keys of the transient alarms whose delay has passed. It is nil if nothing times them.
+	Lasting []string `json:"lasting,omitzero"`
 	// Violations lists the anti-affinity groups whose services share a node.
 	Violations []Violation `json:"anti_affinity_violations,omitempty"`
 	// Balance is nil while balancing by load is off, and without quorum.
@@ -44,6 +48,12 @@ type Status struct {
 	// KeptRecords lists the VMs that have a record but are not in cluster.conf, by service name. The value is the
 	// absent node that the VM would wait for if it were added, or 0. Only cmand's own validator sees this field.
 	KeptRecords map[string]NodeID `json:"-"`
+}
+
+// Link is one of corosync's links to a node.
+type Link struct {
+	Node   NodeID `json:"node"`
+	Number int    `json:"number"`
 }
 
 // Info identifies the cluster.
@@ -171,6 +181,8 @@ type Service struct {
 	WaitsFor []string `json:"waits_for,omitempty"`
 	// Booting is set from the start of a VM until it is ready, or until its ready_timeout.
 	Booting bool `json:"booting,omitempty"`
+	// Unready is set from the expiry of ready_timeout until the guest is ready.
+	Unready bool `json:"unready,omitempty"`
 	// Agent is the state of the guest agent of a started VM with heartbeat="agent". It is empty until it is known.
 	Agent AgentState `json:"agent,omitempty"`
 	// VMs names the VMs inside a <service>.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Domains returns libvirt's names of the VMs in a service.
@@ -24,13 +25,13 @@ func (st Status) ManagedDomains() (domains []string) {
 
 // RunningUnmanaged returns the sorted names of the running guests that are not in cluster.conf, once for each node.
 func (st Status) RunningUnmanaged() (names []string) {
-	managed := st.ManagedDomains()
+	managed := sync.OnceValue(st.ManagedDomains)
 	for _, m := range st.Members {
 		if m.Capacity == nil {
 			continue
 		}
 		for _, g := range m.Capacity.Unmanaged {
-			if g.Running && !slices.Contains(managed, g.Name) {
+			if g.Running && !slices.Contains(managed(), g.Name) {
 				names = append(names, g.Name)
 			}
 		}

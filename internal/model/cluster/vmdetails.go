@@ -4,6 +4,9 @@ package cluster
 type VMDetails struct {
 	Interfaces []VMInterface `json:"interfaces"`
 	Snapshots  []VMSnapshot  `json:"snapshots"` // parents first
+	// NoDisplay is set if the VM has no display, and NoViewer if it has none that virt-viewer can reach.
+	NoDisplay bool `json:"no_display,omitempty"`
+	NoViewer  bool `json:"no_viewer,omitempty"`
 }
 
 // VMInterface is a network interface in the definition of a VM.

@@ -193,9 +193,18 @@ type graphics struct {
 	Type    string `xml:"type,attr"`
 	Address string `xml:"listen,attr"`
 	Listen  struct {
+		Type    string `xml:"type,attr"`
 		Address string `xml:"address,attr"`
 		Network string `xml:"network,attr"`
 	} `xml:"listen"`
+}
+
+// Displays returns the types of a domain's displays, such as vnc, and whether a viewer can connect to one over SSH.
+func (d *Domain) Displays() (types []string, listens bool) {
+	for _, g := range d.Graphics {
+		types, listens = append(types, g.Type), listens || g.Listen.Type != "none"
+	}
+	return types, listens
 }
 
 type channel struct {

@@ -23,12 +23,15 @@ type Help struct {
 	CommandUsage func(command string) string
 }
 
-// Item is the syntax of an option or a command, such as "-m NODE", and its description.
+// Item is the syntax of an option or a command, such as "-m NODE", and its description. An item without
+// a syntax is the heading of a group.
 type Item [2]string
 
 // helpTemplate follows urfave/cli's default layout, which cmand and luci use.
-const helpTemplate = `{{define "items"}}{{range .}}
-   {{printf "%-23s" (index . 0)}} {{wrap (index . 1) 27}}{{end}}{{end -}}
+const helpTemplate = `{{define "items"}}{{range $i, $item := .}}{{if index . 0}}
+   {{printf "%-23s" (index . 0)}} {{wrap (index . 1) 27}}{{else}}{{if $i}}
+{{end}}
+ {{index . 1}}:{{end}}{{end}}{{end -}}
 NAME:
    {{.Name}} - {{.Summary}}
 

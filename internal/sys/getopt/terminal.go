@@ -3,7 +3,11 @@ package getopt
 import (
 	"fmt"
 	"io"
+	"iter"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"golang.org/x/term"
 )
@@ -19,4 +23,82 @@ func Hint(w io.Writer, format string, args ...any) {
 	if IsTerminal(w) {
 		fmt.Fprintf(w, format+"\n", args...)
 	}
+}
+
+// Typed reports whether a person has typed the command: stderr is a terminal, and the parent is no shell script.
+func Typed(stderr io.Writer) bool {
+	if !IsTerminal(stderr) {
+		return false
+	}
+	parent, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", os.Getppid())) // an unreadable parent is no known script
+	return !runsScript(strings.Split(strings.TrimSuffix(string(parent), "\x00"), "\x00"))
+}
+
+// runsScript reports whether a command line is that of an interpreter with a script file.
+func runsScript(argv []string) bool {
+	if !slices.Contains([]string{"sh", "bash", "dash", "ksh", "zsh", "csh", "tcsh"}, filepath.Base(argv[0])) {
+		return false
+	}
+	for _, word := range argv[1:] {
+		switch {
+		case !strings.HasPrefix(word, "-"):
+			return true
+		case strings.ContainsAny(word, "cis"): // -c, -i, -s, --rcfile, --login
+			return false
+		}
+	}
+	return false
+}
+
+// Slip is a part of a command line that a command would ignore. A typed command that changes anything refuses it.
+type Slip struct {
+	Words string // empty if there is no slip
+	Form  string // the command line that was probably meant
+}
+
+func (s Slip) Error() string {
+	return fmt.Sprintf("nothing was done, because %s would be ignored. Write:\n    %s", s.Words, s.Form)
+}
+
+// Refused prints a slip of a typed command, and reports whether it has.
+func (s Slip) Refused(stderr io.Writer, program string) bool {
+	refused := s.Words != "" && Typed(stderr)
+	if refused {
+		fmt.Fprintf(stderr, "%s: %v\n", filepath.Base(program), s)
+	}
+	return refused
+}
+
+// Surplus returns the slip of a command that uses only its first n operands.
+func Surplus(operands []string, n int, form string) Slip {
+	if len(operands) <= n {
+		return Slip{}
+	}
+	var words []string
+	for _, word := range operands[n:] {
+		if key, _, ok := strings.Cut(word, "="); ok { // the value may be a password
+			word = key + "=..."
+		}
+		words = append(words, word)
+	}
+	return Slip{strings.Join(words, " "), form}
+}
+
+// Overridden returns the slip of an option that is repeated with another argument, unless it is one of `repeatable`.
+func Overridden(options iter.Seq2[Option, error], repeatable string) Slip {
+	first := map[string]string{}
+	for opt, err := range options {
+		name := "--" + opt.Long
+		if opt.Letter != 0 {
+			name = "-" + string(opt.Letter)
+		}
+		if err != nil || name == "--" || slices.Contains(strings.Fields(repeatable), name) {
+			continue
+		}
+		if arg, seen := first[name]; seen && arg != opt.Arg {
+			return Slip{"the first " + name, "one command for each " + name}
+		}
+		first[name] = opt.Arg
+	}
+	return Slip{}
 }

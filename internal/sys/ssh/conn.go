@@ -117,3 +117,14 @@ func (c *Conn) Output(ctx context.Context, command, stdin string) (string, error
 
 // Quote quotes s as a single shell word.
 func Quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+// scriptEscapes hides from the login shell what tcsh or fish would interpret even between single quotes.
+var scriptEscapes = strings.NewReplacer("\n", `\0012`, "!", `\0041`, `\`, `\0134`, "'", `\0047`)
+
+// Script returns a command that runs a script with sh, whatever the login shell is.
+func Script(script string) string {
+	if !strings.ContainsAny(script, "\n!") {
+		return "sh -c " + Quote(script)
+	}
+	return `sh -c 'eval "shift; $(printf %b "$1")"' sh '` + scriptEscapes.Replace(script) + "'"
+}

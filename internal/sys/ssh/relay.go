@@ -91,7 +91,7 @@ sshd -T -C "user=$(id -un),host=$1,addr=$1,laddr=$3,lport=$4" 2>/dev/null | grep
 func (c *Conn) forwardingProhibited() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	return c.Run(ctx, "sh -c "+Quote(forwardsNone)) == nil
+	return c.Run(ctx, Script(forwardsNone)) == nil
 }
 
 // relay starts a relay to the socket, and returns once the remote end has connected to it.
@@ -127,7 +127,7 @@ func (r *relayConn) start() error {
 		return err
 	}
 	r.in, r.out = in, bufio.NewReader(out)
-	if err := r.session.Start("sh -c " + Quote("PATH=$PATH:/usr/sbin:/sbin; exec cmand relay "+Quote(r.socket.Name))); err != nil {
+	if err := r.session.Start(Script("PATH=$PATH:/usr/sbin:/sbin; exec cmand relay " + Quote(r.socket.Name))); err != nil {
 		return err
 	}
 	for {

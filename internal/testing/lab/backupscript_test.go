@@ -14,7 +14,7 @@ import (
 func TestBackupScripts(t *testing.T) {
 	prereq.Long(t)
 	prereq.Programs(t, "virtnbdbackup")
-	p, images := newToolPair(t, 2), newShare(t, "images") // on the pair's share, a backup would count as a write of the guest
+	p, images := newToolPair(t, 2), newShare(t, "qcow") // on the pair's share, a backup would count as a write of the guest
 	dir := sharePath(images.name)
 	script, err := os.ReadFile("../../../contrib/backup/vm-backup")
 	guide, guideErr := os.ReadFile("../../../docs/vms.md")

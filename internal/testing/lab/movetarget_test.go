@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,12 +28,13 @@ func TestMoveDiskTargets(t *testing.T) {
 		p.awaitWhole(t)
 		assignName(t, p.host1, "spare")
 		wantFailure(t, p.host1, move+friendlyName, "the cluster's witness")
-		shell(t, p.host1, "ccs --setwitness "+p.witness)
-		p.awaitWhole(t)
+		shell(t, p.host1, "ccs --setwitness none")
+		awaitScript(t, p.host2, "! clustat | grep 'Quorum Disk'")
+		shell(t, p.host1, erase)
 	})
 	p.step(t, "two local devices without an identity", func(t *testing.T) {
 		for _, h := range p.Hosts {
-			attachOwnDevice(t, h, lunPath("own"))
+			attachDevice(t, lunPath("own"), h)
 		}
 		wantFailure(t, p.host1, move+lunPath("own"), "is another device than on")
 		shell(t, p.host1, "cmp -n 1M /dev/zero "+lunPath("own"))
@@ -49,13 +51,16 @@ func TestMoveDiskTargets(t *testing.T) {
 		shell(t, p.host2, "virsh blockresize web hda 16M && clustat --history | grep grow-disk && ! virsh dumpxml --inactive web | grep slice")
 	})
 	p.step(t, "a small share", func(t *testing.T) {
-		data := p.target.dir + "/data"
-		must(t, syscall.Mount("tmpfs", data, "tmpfs", 0, "size=32m"))
-		defer syscall.Unmount(data, syscall.MNT_DETACH)
-		fill := func() { must(t, os.WriteFile(data+"/other", make([]byte, 18<<20), 0o600)) }
+		data := SharedDir + "/" + p.target.name + "/data"
+		attachDevice(t, lunPath("small"), p.Hosts...)
+		run(t, p.host1, "mkfs.ext4", "-m0", "-N64", "-O^has_journal", lunPath("small"))
+		for _, h := range p.Hosts { // they share a kernel
+			run(t, h, "mount", lunPath("small"), data)
+		}
+		fill := func() { run(t, p.host1, "fallocate", "-l", "18M", data+"/other") }
 		fill()
 		wantFailure(t, p.host1, p.nextMove("--dry-run"), "not enough free space")
-		must(t, os.Remove(data+"/other"))
+		run(t, p.host1, "rm", data+"/other")
 		copying := inBackground(t, p.host1, p.nextMove("--bandwidth 1"))
 		awaitScript(t, p.host2, "virsh blockjob web hda 2>&1 | grep Copy")
 		if fill(); !strings.Contains(copying().Stderr, "must stay free") {
@@ -69,14 +74,16 @@ func TestMoveDiskTargets(t *testing.T) {
 	})
 }
 
-// attachOwnDevice gives a host a blank device. A loop device with an offset has no identity.
-func attachOwnDevice(t *testing.T, h *Host, path string) {
-	file := rackDir + "/own-" + h.Name
-	allSucceed(t, os.WriteFile(file, nil, 0o600), os.Truncate(file, 3<<20))
+// attachDevice gives hosts one blank device of 32 MiB. A loop device with an offset has no identity.
+func attachDevice(t *testing.T, path string, hosts ...*Host) {
+	file := rackDir + "/" + filepath.Base(path) + hosts[0].Name
+	allSucceed(t, os.WriteFile(file, nil, 0o600), os.Truncate(file, 33<<20))
 	out, err := exec.Command("losetup", "--show", "--offset", "1M", "-f", file).Output()
 	must(t, err)
 	own := attached{device: strings.TrimSpace(string(out))}
 	t.Cleanup(func() { must(t, exec.Command("losetup", "-d", own.device).Run()) })
 	number, err := own.number()
-	allSucceed(t, err, syscall.Mknod(h.Path(path), syscall.S_IFBLK|0o660, int(number)))
+	for _, h := range hosts {
+		allSucceed(t, err, syscall.Mknod(h.Path(path), syscall.S_IFBLK|0o660, int(number)))
+	}
 }

@@ -187,6 +187,10 @@ func (s *story) refuseFaultyHosts(t *testing.T, setup string) {
 		host2.ClusterName()+": its BMC "+host2.PowerAddress(), host2.ClusterName()+": cannot log in to "+host1.ClusterName(),
 		host1.ClusterName()+": no packet from "+host2.ClusterName())
 	shell(t, host2, "mv /root/key /root/.ssh/id_rsa_cluster; ip rule del ipproto udp dport 5405 blackhole")
+	must(t, host2.WriteFile("/root/other.conf", "totem {\nversion: 2\ncluster_name: other\n}\nsystem {\nstate_dir: /root\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n", 0o644))
+	shell(t, host2, "usermod -s /bin/tcsh root && corosync -c /root/other.conf")
+	wantFailure(t, host1, setup, "nothing was changed", host2.ClusterName()+": another corosync runs")
+	awaitScript(t, host2, "! pkill -x corosync")
 	wantOutput(t, host1, setup+" --dry-run", `witness="1"`, "All checks have passed")
 	for _, h := range s.Hosts {
 		if files := run(t, h, "find", "/etc/cluster", "/var/lib/cmand", SharedDir, "-type", "f"); files != "" {

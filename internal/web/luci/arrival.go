@@ -3,6 +3,7 @@ package luci
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 
 	"fangnetz/internal/api/wire"
@@ -37,10 +38,30 @@ func (a arrivals) since(s cluster.Service) int64 {
 	return max(s.LastTransition, a[placed{s.Name, s.Owner}])
 }
 
+// since is arrivals.since, but dates a service that was lost with its node from that loss.
+func (p *picture) since(s cluster.Service) int64 {
+	at := p.arrivals.since(s)
+	if s.Owner != 0 || s.Incident == nil {
+		return at
+	}
+	for _, f := range p.Status.Fencing {
+		if f.Node == s.LastOwner {
+			at = max(at, f.Since)
+		}
+	}
+	for _, f := range p.failovers {
+		if f.fence.To == s.LastOwner {
+			at = max(at, f.fence.Began/1000)
+		}
+	}
+	return at
+}
+
 // mayHaveMoved reports whether a service may have arrived on a node between two events.
 func mayHaveMoved(before, after wire.Event) bool {
 	same := func(a, b cluster.Service) bool { return a.Owner == b.Owner && a.State == b.State }
-	return len(before.Migrations) != len(after.Migrations) || !slices.EqualFunc(before.Status.Services, after.Status.Services, same)
+	fenced := len(before.Status.Fencing) != len(after.Status.Fencing)
+	return fenced || len(before.Migrations) != len(after.Migrations) || !slices.EqualFunc(before.Status.Services, after.Status.Services, same)
 }
 
 // followArrivals reads the history after services have moved, so that the Status page does not have to.
@@ -57,9 +78,10 @@ func (f *feed) followArrivals(ctx context.Context) {
 			wait.Sleep(ctx, pulse)
 			continue
 		}
+		failovers := failoversIn(past)
 		f.mu.Lock()
-		if next := f.arrivals.with(past); !maps.Equal(next, f.arrivals) {
-			f.arrivals = next
+		if next := f.arrivals.with(past); !maps.Equal(next, f.arrivals) || !reflect.DeepEqual(failovers, f.failovers) {
+			f.arrivals, f.failovers = next, failovers
 			f.notify()
 		}
 		f.mu.Unlock()

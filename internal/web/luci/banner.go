@@ -1,22 +1,30 @@
 package luci
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 )
 
 // banner is a message about a problem, or about a setting that an administrator may forget to undo.
 type banner struct {
-	Bad  bool // a problem, as opposed to a notice
-	Text string
-	Link string // URL of the page with details; may be empty
-	More string // text of the link
+	Bad   bool // a problem, as opposed to a notice
+	Text  string
+	Link  string // URL of the page with details; may be empty
+	More  string // text of the link
+	Lines []string
+	// Action and Command say what to do.
+	Action, Command string
+
+	subject string // the node or service whose page also shows the banner
+	offline bool   // it is the alarm of an offline node
+	past    bool   // it describes something that is over
+	general bool   // every page shows it
 }
 
 // stale is the age of the cluster status at which a banner says that cmand is not responding.
@@ -33,153 +41,117 @@ func attempts(n int) string {
 // responding reports whether the status is current.
 func (p picture) responding(now time.Time) bool { return p.err == nil && now.Sub(p.received) <= stale }
 
-// alarm returns a banner about a problem.
-func alarm(to, text string, args ...any) banner {
-	return banner{true, fmt.Sprintf(text, args...), to, "What to do"}
-}
+// maxAlike limits the banners with one code, so that a fault that all VMs share does not fill the page.
+const maxAlike = 3
 
-// banners returns the banners for a cluster status: problems first, then notices.
-func banners(p picture, now time.Time) []banner {
-	st := p.Status
-	var bad, notices []banner
+func (p picture) facts(now time.Time) alarm.Facts {
+	f := alarm.Facts{Status: p.Status, Report: p.Protection, NoReport: p.noReport}
 	switch {
 	case p.received.IsZero() && p.err != nil:
-		return []banner{alarm("", "cmand is not responding on this node: %s. The cluster state is unknown. Check systemctl status cmand.", wire.SystemError(p.err))}
+		f.NoStatus = wire.SystemError(p.err) + ". The cluster state is unknown"
 	case p.received.IsZero():
-		return []banner{alarm("", "cmand is not responding on this node. The cluster state is unknown. Check systemctl status cmand.")}
-	case p.stopped():
-	case !p.responding(now):
-		bad = append(bad, alarm("", "cmand is not responding on this node. This page shows the state at %s.", clock(p.received)))
-	case st.Manager.ServiceRefusal == cluster.TryAgain:
-		bad = append(bad, alarm("", "This node has received no cluster messages for %d s. This page shows the last known state.", st.Age/1000))
+		f.NoStatus = "it is not responding. The cluster state is unknown"
+	case !p.stopped() && !p.responding(now):
+		f.NoStatus = "it is not responding. This page shows the state at " + clock(p.received)
 	}
-	if p.Planned() { // the stop explains the missing nodes, quorum and services, but not a danger to data
-		return slices.Concat(bad, dangerBanners(p), []banner{p.plannedStopBanner()})
-	}
-	if !st.Quorate {
-		bad = append(bad, alarm("", "This partition has no quorum and cannot start services."))
-	}
-	if st.Waiting != "" {
-		notices = append(notices, notice("", "Waiting for quorum: %s.", st.Waiting))
-	}
-	bad = append(bad, dangerBanners(p)...)
-	for _, b := range slices.Concat(serviceBanners(p), nodeBanners(p), failoverBanners(st), redundancyBanners(p), modeBanners(st)) {
-		if b.Bad {
-			bad = append(bad, b)
-		} else {
-			notices = append(notices, b)
-		}
-	}
-	return append(bad, notices...)
+	return f
 }
 
-// notice returns a banner about something that needs no immediate action.
-func notice(to, text string, args ...any) banner {
-	return banner{false, fmt.Sprintf(text, args...), to, "Details"}
-}
-
-// dangerBanners reports the nodes and services that may write to disks outside the cluster's control.
-func dangerBanners(p picture) (all []banner) {
-	st := p.Status
-	for _, f := range st.Fencing {
-		text := fmt.Sprintf("%s has been waiting to be fenced since %s. Its services may still be running and cannot fail over yet.", p.NodeName(f.Node), clock(time.Unix(f.Since, 0)))
-		if st.Manager.Maintenance == cluster.InMaintenance {
-			text += " It will be fenced if it is still missing when maintenance mode ends."
-		} else if f.LastError != "" {
-			text += fmt.Sprintf(" %s: %s.", attempts(f.Attempts), strings.TrimSuffix(f.Cause(), "."))
-		}
-		if f.Waiting != "" {
-			text += " Reason for the delay: " + f.Waiting + "."
-		}
-		all = append(all, alarm("/fencing", "%s", text))
+// banners returns the banners for a cluster status: alarms first, then notices. If `subject` is not empty, none about
+// that node or service is left out.
+func banners(p picture, now time.Time, subject string) (all []banner) {
+	alarms := alarm.List(p.facts(now))
+	total, shown := map[alarm.Code]int{}, map[alarm.Code]int{}
+	alarms = slices.DeleteFunc(alarms, p.toldOtherwise)
+	for _, a := range alarms {
+		total[a.Code]++
 	}
-	for _, s := range st.Services {
-		if len(s.DuplicateOn) > 1 {
-			var names []string
-			for _, id := range s.DuplicateOn {
-				names = append(names, p.NodeName(id))
-			}
-			all = append(all, alarm(link("/service", "name", s.Name), "%s is active on %s (split brain) and can corrupt its data. Stop all but one instance immediately.", s.Name, strings.Join(names, " and ")))
-		}
-		if s.State == cluster.Failed {
-			all = append(all, alarm(link("/service", "name", s.Name), "%s failed to stop and may still be running on %s. Stop it manually, then disable it.", s.Name, p.NodeName(s.LastOwner)))
+	for _, a := range alarms {
+		switch shown[a.Code]++; {
+		case shown[a.Code] <= maxAlike || total[a.Code] == maxAlike+1 || a.Subject == subject && subject != "":
+			all = append(all, p.alarmBanner(a))
+		case shown[a.Code] == maxAlike+1:
+			all = append(all, banner{Bad: p.alarmBanner(a).Bad, Text: fmt.Sprintf("%d more alarms are of this kind.", total[a.Code]-maxAlike), Command: "cmand doctor"})
 		}
 	}
-	return all
+	if p.Planned() {
+		return append(all, p.plannedStopBanner())
+	}
+	return append(p.withFailovers(all, now), p.notices()...)
 }
 
-func serviceBanners(p picture) (all []banner) {
-	for _, s := range p.Status.Services {
-		to := link("/service", "name", s.Name)
-		switch f := s.Failure; {
-		case s.State == cluster.Failed || p.waitsFor(s) != "": // dangerBanners covers this service
-		case s.Incident != nil:
-			all = append(all, alarm(to, "%s.", s.Incident.Describe(s.Name)))
-		case f != nil && s.State == cluster.Started:
-			all = append(all, notice(to, "%s was recovered: %s of %s failed on %s.", s.Name, f.Operation, f.Resource, p.NodeName(f.Node)))
+// toldOtherwise reports whether the banner of a planned stop, a rolling reboot or a freeze says the same as an alarm.
+// None of them covers a danger to data.
+func (p picture) toldOtherwise(a alarm.Alarm) bool {
+	if p.Planned() {
+		dangers := []alarm.Code{alarm.CmandDown, alarm.NoMessages, alarm.FencingFailed, alarm.Duplicate, alarm.ServiceFailed}
+		return !slices.Contains(dangers, a.Code) && !p.aboutFencing(a)
+	}
+	frozen := a.Code == alarm.Unprotected && a.Subject == string(cluster.RiskSuspended)
+	return frozen || a.Planned() && (a.Code == alarm.NodeOffline || a.Code == alarm.NodeNotMember)
+}
+
+func (p picture) aboutFencing(a alarm.Alarm) bool {
+	awaited := slices.ContainsFunc(p.Status.Fencing, func(f cluster.Fencing) bool { return p.NodeName(f.Node) == a.Node })
+	return a.Code == alarm.FencingFailed || a.Code == alarm.NodeOffline && awaited
+}
+
+func (p picture) alarmBanner(a alarm.Alarm) banner {
+	b := banner{Bad: a.Severity >= alarm.Warning && !a.Planned(), Text: a.Text + ".", Action: a.Action, Command: a.Command,
+		More: "Details", subject: a.Subject, offline: a.Code == alarm.NodeOffline}
+	first, _, _ := strings.Cut(a.Text, " ")
+	isName := strings.Contains(first, ":") || slices.ContainsFunc(p.Status.Members, func(m cluster.Member) bool { return m.Name == first })
+	if !isName && !strings.Contains(first, "_") {
+		b.Text = capitalized(b.Text)
+	}
+	switch {
+	case p.aboutFencing(a):
+		b.Link = "/fencing"
+	case a.Service != "":
+		b.Link = link("/service", "name", a.Service)
+	case a.Node != "":
+		b.Link = link("/node", "name", a.Node)
+	case a.Code == alarm.GuestUnmanaged:
+		b.Link = link("/vms", "filter", "unmanaged")
+	default:
+		b.general = a.Code != alarm.NoReport
+	}
+	return b
+}
+
+// notices describes what administrators have set, and what the cluster has repaired.
+func (p picture) notices() (all []banner) {
+	add := func(page, name, text string) {
+		all = append(all, banner{Text: name + text, Link: link(page, "name", name), More: "Details"})
+	}
+	for i := range p.Status.Services {
+		s := &p.Status.Services[i]
+		if f := s.Failure; f != nil && s.State == cluster.Started && s.Incident == nil {
+			add("/service", s.Name, fmt.Sprintf(" was recovered: %s of %s failed on %s.", f.Operation, f.Resource, p.NodeName(f.Node)))
+			all[len(all)-1].past = true
 		}
 		if s.Flags&cluster.Frozen != 0 {
-			all = append(all, notice(to, "%s is frozen and is not monitored or recovered.", s.Name))
+			add("/service", s.Name, " is frozen and is not monitored or recovered.")
 		}
-	}
-	return all
-}
-
-func nodeBanners(p picture) (all []banner) {
-	for _, m := range p.Status.Members {
-		to := link("/node", "name", m.Name)
-		switch {
-		case m.QuorumDevice:
-		case p.Status.AwaitsFencing(m.ID): // dangerBanners covers this node
-		case p.rebootsByPlan(m.ID): // the banner of the plan covers it
-			continue
-		case !m.Online && m.Configured:
-			all = append(all, alarm(to, "%s is offline.", m.Name))
-		case m.Problem != "":
-			all = append(all, alarm(to, "%s cannot run services: %s", m.Name, m.Problem))
-		case m.Online && !m.Manager:
-			all = append(all, alarm(to, "%s is online in corosync, but its cmand has not joined the cluster or is leaving it.", m.Name))
-		}
-		if m.Drained {
-			all = append(all, notice(to, "%s is drained. No services start on it.", m.Name))
-		}
-	}
-	return all
-}
-
-// modeBanners reports a rolling reboot, maintenance mode and the lock.
-func modeBanners(st cluster.Status) (all []banner) {
-	if plan := st.Reboot; plan.Open() {
-		all = append(all, banner{Bad: plan.Incident != nil, Text: plan.Notice() + "."})
-	}
-	if text := st.Manager.Maintenance.Notice(); text != "" {
-		all = append(all, notice("", "Cluster %s.", text))
-	}
-	if st.Manager.Locked {
-		all = append(all, notice("", "The cluster is locked. No service is started or recovered, but fencing remains active."))
-	}
-	return all
-}
-
-// redundancyBanners returns notices about problems that do not stop any service yet.
-func redundancyBanners(p picture) (all []banner) {
-	note := func(to, text string, args ...any) {
-		all = append(all, notice(to, text, args...))
-	}
-	if d := p.Status.Device; d != nil && (!d.Voting || d.Problem != "") {
-		note("", "The %s %s needs attention: %s.", d.Title(), d.Name, cmp.Or(d.Problem, "it casts no vote"))
 	}
 	for _, m := range p.Status.Members {
-		to := link("/node", "name", m.Name)
-		if c := m.Capacity; c != nil && c.Free() < 0 {
-			note(to, "%s is overcommitted: its VMs have %s, and %s is usable.", m.Name, c.Allocated.Memory, c.Usable)
-		}
-		if s := m.Storage; s != nil && s.State == cluster.StorageUnavailable {
-			note(to, "Shared storage is unavailable on %s: %s.", m.Name, s.Reason)
+		if m.Drained && !p.rebootsByPlan(m.ID) {
+			add("/node", m.Name, " is drained. No services start on it.")
 		}
 	}
-	for _, v := range p.Status.Violations {
-		note(link("/service", "name", v.Services[0]), "The %s.", v.Describe(p.NodeName(v.Node)))
+	if plan := p.Status.Reboot; plan.Open() && plan.Incident == nil {
+		all = append(all, banner{Text: plan.Notice() + ".", general: true})
+	}
+	return all
+}
+
+// bannersOf selects the banners for a page other than Status. `subject` is its title.
+func bannersOf(all []banner, subject string) []banner {
+	all = slices.DeleteFunc(all, func(b banner) bool { return !b.general && b.subject != subject })
+	for i := range all {
+		if all[i].Link != "/fencing" {
+			all[i].Link = ""
+		}
 	}
 	return all
 }

@@ -1,11 +1,15 @@
 package luci
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/alarmtest"
 )
 
 // What failed and does not run is said on every page, and what was recovered too.
@@ -24,11 +28,46 @@ func TestBannersOfFailures(t *testing.T) {
 		p.Status = cluster.Status{Quorate: true, Members: []cluster.Member{{Name: "node1", ID: 1, Online: true, Manager: true}},
 			Services: []cluster.Service{s}}
 		all := ""
-		for _, b := range banners(p, now) {
+		for _, b := range banners(p, now, "") {
 			all += b.Text + "\n"
 		}
 		if !strings.HasPrefix(all, want) || (all == "") != (want == "") {
 			t.Errorf("%s: %q; want %q", s.State, all, want)
 		}
 	}
+}
+
+func TestEveryAlarm(t *testing.T) {
+	alarmtest.Each(t, func(t *testing.T, f alarm.Facts, a alarm.Alarm) {
+		p := picture{received: time.Now(), Protection: f.Report, noReport: f.NoReport}
+		if p.Status = f.Status; f.NoStatus != "" {
+			p = picture{err: errors.New(f.NoStatus)}
+		}
+		if text := statusText(t, p); strings.Count(text, a.Text[1:]) != 1 || !strings.Contains(text, a.Action) || strings.Contains(text, "is healthy") {
+			t.Errorf("the page should show %q once, with advice:\n%s", a.Text, text)
+		}
+	})
+}
+
+func TestBannersOfOneKindAreLimited(t *testing.T) {
+	p := healthyPicture()
+	p.Status.Services = slices.Repeat(alarmtest.With(alarm.ServiceDown).Status.Services, 10)
+	if got := banners(p, p.received, ""); len(got) != 4 || !strings.HasPrefix(got[3].Text, "7 more") {
+		t.Errorf("the banners are %+v", got)
+	}
+}
+
+func TestStatusTellsOfAFailover(t *testing.T) {
+	c, l := playScene(t)
+	user := l.as(t, "root")
+	await := func(texts ...string) {
+		waitFor(t, func() bool {
+			_, page := user.get("/")
+			return containsAll(page, append(texts, "node3.example.com failed at", "through bmc3", "Restarted on", "service:files"))
+		})
+	}
+	c.PowerOff(3)
+	await("Check its power")
+	c.Start(3)
+	await("It has rejoined")
 }

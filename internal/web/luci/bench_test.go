@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/daemontest"
+	"fangnetz/internal/testing/wiretest"
 )
 
 // large is the first page of 16 nodes and 1000 services.
@@ -25,7 +27,7 @@ func large() view {
 		st.Services = append(st.Services, cluster.Service{Name: fmt.Sprintf("vm:machine%d", i), State: cluster.Started, Owner: cluster.NodeID(i%16 + 1), LastTransition: 1262304000})
 	}
 	p := picture{Event: wire.Event{Status: st}, received: time.Now()}
-	return view{picture: p, Title: "Status", Operate: true, Banners: banners(p, time.Now()), Page: p.board("", nil)}
+	return view{picture: p, Title: "Status", Operate: true, Banners: banners(p, time.Now(), ""), Page: p.board("", nil)}
 }
 
 func TestLargePage(t *testing.T) {
@@ -52,7 +54,7 @@ func TestListIsDrawnOnce(t *testing.T) {
 	}
 }
 
-// BenchmarkStatusPage loads the Status and VMs pages over HTTPS from a luci in front of three
+// BenchmarkStatusPage runs clustat --check, and loads the Status and VMs pages over HTTPS from a luci in front of three
 // daemons with 1,000 running VMs. Every request meets a new status, so no list is cached. In the
 // second half, one node neither receives nor sends, and cannot be fenced.
 func BenchmarkStatusPage(b *testing.B) {
@@ -102,6 +104,14 @@ func BenchmarkStatusPage(b *testing.B) {
 		}
 	}
 	measure("healthy", "% of 2 vCPUs", vms)
+	b.Run("healthy/check", func(b *testing.B) {
+		wiretest.Serve(b, c.Node(1), false)
+		for b.Loop() {
+			if out, err := exec.Command("../../../bin/clustat", "--check").Output(); !strings.Contains(string(out), "services_started=1000") {
+				b.Fatalf("%s%v", out, err)
+			}
+		}
+	})
 	c.World.Break(3, true)
 	c.Net.Hang(3, true)
 	measure("silent-node", "did not answer in time", 1)

@@ -13,6 +13,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 // The delay between attempts to open a console doubles. It becomes long only after an error, because repeated
@@ -22,6 +23,8 @@ const (
 	busyConsoleRetry  = 2 * time.Second
 	maxConsoleRetry   = time.Minute
 )
+
+const consolePing = 20 * time.Second
 
 // consoleNotice is a text message to the page. After one with Connected, the WebSocket carries only VNC.
 type consoleNotice struct {
@@ -96,6 +99,7 @@ func (v viewer) serve(ctx context.Context) {
 		defer end()
 		io.Copy(received, websocket.NetConn(ctx, v.socket, websocket.MessageBinary))
 	}()
+	go v.keepAlive(ctx)
 	display := v.awaitDisplay(ctx)
 	if display == nil {
 		return
@@ -112,6 +116,13 @@ func (v viewer) serve(ctx context.Context) {
 			v.socket.Close(websocket.StatusNormalClosure, "")
 			return
 		}
+	}
+}
+
+// keepAlive keeps a proxy from closing the connection of a still screen. nginx does so after 60 s by default.
+func (v viewer) keepAlive(ctx context.Context) {
+	for wait.Sleep(ctx, consolePing); ctx.Err() == nil && v.socket.Ping(ctx) == nil; {
+		wait.Sleep(ctx, consolePing)
 	}
 }
 

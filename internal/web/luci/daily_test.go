@@ -222,7 +222,7 @@ func TestStorageQuorumDeviceAndDisksAreShown(t *testing.T) {
 	st.Members[0].Capacity = &cluster.Capacity{Usable: 1, Allocated: cluster.Size{Memory: 2}}
 	st.Violations = []cluster.Violation{{Group: "dns", Node: 1, Services: []string{"vm:a", "vm:b"}}}
 	for path, want := range map[string][]string{
-		"/":                                      {"quorum disk qdisk needs attention: I/O error", "Score: 1 of 2", "dlm_controld is missing", "is overcommitted", "group dns is violated"},
+		"/":                                      {"quorum disk qdisk does not vote: I/O error", "Score: 1 of 2", "dlm_controld is missing", "is overcommitted", "group dns is violated"},
 		link("/node", "name", name("node1")):     {"lvm_global", "2 MiB of 1 MiB"},
 		link("/service", "name", name("vm:web")): {"vda", "/vm/web"},
 	} {

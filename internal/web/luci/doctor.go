@@ -45,7 +45,6 @@ func (q *request) doctor() error {
 
 // examine runs the doctor's checks on all nodes, as cmand doctor does.
 func (q *request) examine() error {
-	p, _ := q.site.feed.now(q.Context())
 	one := q.session
 	next := "/doctor"
 	if node := q.FormValue("node"); node != "" {
@@ -62,11 +61,12 @@ func (q *request) examine() error {
 			old[n.Node] = slices.DeleteFunc(slices.Clone(n.Findings), func(f cluster.Finding) bool { return f.Check != doctor.OldCode })
 			found = append(found, n.Findings...)
 		}
-		found = append(found, doctor.Compare(answer.Nodes, p.Status)...)
+		found = append(found, doctor.Compare(answer.Nodes)...)
 		for _, n := range answer.Silent {
-			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: n.Node, Text: "cannot check this node: " + n.Problem})
+			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: n.Node, Check: "cmand", Text: "cannot check this node: " + n.Problem})
 		}
-		found = doctor.Merge(append(found, doctor.Protection(ctx, p.Status, c.Protection)...))
+		facts, _ := c.Facts(ctx) // an error becomes an alarm
+		found = doctor.Merge(doctor.WithAlarms(found, facts))
 		one.mu.Lock()
 		defer one.mu.Unlock()
 		one.examined = examination{time.Now(), found, old}

@@ -14,13 +14,13 @@ import (
 
 // keepsPlacement reports whether a history entry, such as a freeze, left its service running where it was.
 func keepsPlacement(e cluster.Entry) bool {
-	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce", "pause", "resume", "reset"}, e.What)
+	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce", "pause", "resume", "reset", "move-disk"}, e.What)
 }
 
 // changedNothing reports whether a history entry is a request that the cluster refused or had no need to act on,
-// or a note about a console or the start order.
+// or a note about a console, a disk or the start order.
 func changedNothing(e cluster.Entry) bool {
-	if slices.Contains([]string{cluster.ConsoleOpened, cluster.ConsoleClosed, "wait", "ready"}, e.What) {
+	if slices.Contains([]string{cluster.ConsoleOpened, cluster.ConsoleClosed, "wait", "ready", "hold", "replace-disk", "grow-disk", "lend-disk", "restore", "guard-override"}, e.What) {
 		return true
 	}
 	immediate := e.By != "" && e.Began == e.Ended && e.Failure == nil

@@ -29,6 +29,8 @@ type feed struct {
 	changes  uint64        // number of changes so far
 	// protection lists the services that would not survive a node failure. It is nil if cmand gave no report.
 	protection *cluster.Protection
+	noReport   string // why
+	failovers  []failover
 	usage      measurement
 	arrivals   arrivals // replaced, never modified
 	stopping   bool     // a planned stop of the cluster has begun; see feed.followStop
@@ -118,6 +120,8 @@ type picture struct {
 
 	stopping, exited bool // see the fields of feed
 	arrivals         arrivals
+	failovers        []failover
+	noReport         string
 
 	Protection *cluster.Protection
 	usage      measurement // CPU and memory use of the nodes; set only by feed.withUsage
@@ -131,7 +135,7 @@ func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 	for {
 		f.mu.Lock()
 		p, changed := picture{Event: f.latest, received: f.received, err: f.err, Seen: f.changes, Protection: f.protection,
-			stopping: f.stopping, exited: f.exited, arrivals: f.arrivals}, f.changed
+			stopping: f.stopping, exited: f.exited, arrivals: f.arrivals, failovers: f.failovers, noReport: f.noReport}, f.changed
 		f.mu.Unlock()
 		if !p.received.IsZero() || p.err != nil || ctx.Err() != nil {
 			return p, changed

@@ -44,7 +44,8 @@ func (q *request) guests() error {
 		Selected bool
 		Columns  []column
 		Verbs    []offer
-	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), verbs})
+		Consoles bool
+	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), verbs, q.offersConsole()})
 }
 
 // guestLines returns the rows of the VMs page, sorted by name.

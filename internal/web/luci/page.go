@@ -50,7 +50,8 @@ type view struct {
 	Tasks   []task // newest first
 	Recent  *task  // the latest task, if it is in progress or has just ended
 	Page    any
-	Actions bool // the service's actions stand beside the title
+	Verdict *summary // set on the Status page
+	Actions bool     // the service's actions stand beside the title
 
 	responds bool // the status is current
 }
@@ -96,7 +97,7 @@ func menu(here string, permission wire.Permission, wrong []banner) []entry {
 func (q *request) show(name, title string, live bool, p picture, page any) error {
 	permission := q.session.may(q.Context(), q.site.now())
 	v := view{picture: p, Title: title, User: q.session.user, Token: q.session.token, Live: live, Page: page,
-		Operate: permission >= wire.Operate, Admin: permission >= wire.Configure, Banners: banners(p, q.site.now()),
+		Operate: permission >= wire.Operate, Admin: permission >= wire.Configure, Banners: banners(p, q.site.now(), title),
 		Actions: name == "service" && permission >= wire.Operate, responds: p.responding(q.site.now())}
 	v.Menu = menu(q.URL.Path, permission, v.Banners)
 	q.session.mu.Lock()
@@ -105,8 +106,10 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	}
 	q.session.mu.Unlock()
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	if name != "status" { // only the status page shows the banners that have a link
-		v.Banners = slices.DeleteFunc(v.Banners, func(b banner) bool { return b.Link != "" })
+	if name != "status" {
+		v.Banners = bannersOf(v.Banners, title)
+	} else {
+		v.Verdict = v.Summary()
 	}
 	if len(v.Tasks) > 0 && name != "tasks" && (v.Tasks[0].Ended.IsZero() || q.site.now().Sub(v.Tasks[0].Ended) < shown) {
 		v.Recent = &v.Tasks[0]

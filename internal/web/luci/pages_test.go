@@ -166,7 +166,7 @@ func TestCmandHangs(t *testing.T) {
 	l.site.feed.check(t.Context())
 	for _, path := range []string{"/", link("/service", "name", name("vm:web")), link("/node", "name", name("node1")), "/fencing"} {
 		status, text := b.get(path)
-		if status != 200 || !strings.Contains(text, "is not responding on this node. This page shows the state at") || !strings.Contains(text, "node1") {
+		if status != 200 || !strings.Contains(text, "is not responding. This page shows the state at") || !strings.Contains(text, "node1") {
 			t.Errorf("%s: %d\n%s", path, status, text)
 		}
 	}
@@ -211,7 +211,7 @@ func TestServiceWaitsForFencing(t *testing.T) {
 		Fencing: []cluster.Fencing{{Node: 2, Since: lost, Attempts: 1, LastError: "no route"}}})
 	b := l.as(t, "look")
 	for path, want := range map[string][]string{
-		"/":                      {"may still be running on node2", `title="may still be running here"`, "One attempt has failed: no route", "last seen here, may still be running"},
+		"/":                      {"may still be running on node2", `title="may still be running here"`, "node2 cannot be fenced: no route", "last seen here, may still be running"},
 		"/service?name=vm%3Aweb": {"may still be running on node2", `href="/fencing"`},
 		"/node?name=node2":       {`may still be running on this node and will fail over after it is fenced: <a href="/service?name=vm%3Aweb">vm:web</a></p>`},
 		"/fencing":               {"may still be running", "no route"},

@@ -11,11 +11,12 @@ import (
 
 // parts holds the devices and snapshots of a VM, or the resources of a service.
 type parts struct {
-	Disks     []cluster.VMDisk
-	Network   *vmNetwork // nil for a <service>, or if the record is unavailable
-	Snapshots []cluster.VMSnapshot
-	Resources []resourceRow
-	Problem   string // why the parts could not be listed
+	Disks               []cluster.VMDisk
+	Network             *vmNetwork // nil for a <service>, or if the record is unavailable
+	Snapshots           []cluster.VMSnapshot
+	NoDisplay, NoViewer bool // see cluster.VMDetails
+	Resources           []resourceRow
+	Problem             string // why the parts could not be listed
 }
 
 // resourceRow is a resource with its children.
@@ -47,6 +48,7 @@ func (q *request) vmParts(ctx context.Context, r row) (p parts, err error) {
 	details, err := q.site.feed.cmand.Details(ctx, r.Name)
 	if err == nil {
 		p.Network, p.Snapshots = new(q.network(r, details.Interfaces)), details.Snapshots
+		p.NoDisplay, p.NoViewer = details.NoDisplay, details.NoViewer
 	}
 	return p, err
 }

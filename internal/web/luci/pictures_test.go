@@ -77,7 +77,7 @@ func TestPictures(t *testing.T) {
 	go c.Node(1).Act(t.Context(), wire.Action{Verb: cluster.Migrate, Service: "vm:web", Target: 2})
 	p = l.tab(t, browser, "root", true) // whom no banner tells of what the first one did
 	p.open("/")
-	p.await(`document.body.innerText.includes("attempts have failed") && document.querySelector(".board progress") != null`)
+	p.await(`document.body.innerText.includes("cannot be fenced") && document.querySelector(".board progress") != null`)
 	large := large().Status // too many nodes for the board
 	large.Members, large.Services = append(large.Members, cluster.Member{Name: "node17.example.com", ID: 17, Configured: true}), large.Services[:20]
 	many := start(t)
@@ -88,6 +88,25 @@ func TestPictures(t *testing.T) {
 		"lost": "/node?name=node3.example.com", "past": "/history", "unfenced": "/fencing"})
 }
 
+// TestFailoverPictures shows Status while a node awaits fencing, and afterwards.
+func TestFailoverPictures(t *testing.T) {
+	if *shots == "" {
+		prereq.Long(t)
+		*shots = t.TempDir()
+		t.Cleanup(func() { *shots = "" })
+	}
+	c, l := playScene(t)
+	p := l.tab(t, chromium(t), "root", true)
+	c.World.Break(3, true)
+	c.PowerOff(3)
+	p.open("/")
+	p.await(`document.body.innerText.includes("cannot be fenced")`)
+	p.shoot("/", "during")
+	c.World.Break(3, false)
+	p.await(`document.body.innerText.includes("Restarted on")`)
+	p.shoot("/", "failover")
+}
+
 // shoot writes pictures of a page, wide, on a phone and in the dark.
 func (p *tab) shoot(path, name string) {
 	p.t.Helper()
@@ -95,7 +114,7 @@ func (p *tab) shoot(path, name string) {
 		kind  string
 		width int64
 		dark  string
-	}{{"", 1000, "light"}, {"-phone", 390, "light"}, {"-dark", 1000, "dark"}} {
+	}{{"", 1000, "light"}, {"-wide", 1440, "light"}, {"-phone", 390, "light"}, {"-dark", 1000, "dark"}} {
 		if *only != "" && !slices.Contains(strings.Split(*only, ","), name+v.kind) {
 			continue
 		}

@@ -34,7 +34,7 @@ func (p picture) stillActive() (names []string) {
 // plannedStopBanner describes the progress or the result of a planned stop.
 func (p picture) plannedStopBanner() banner {
 	local, active := p.NodeName(p.Status.Local), p.stillActive()
-	b := banner{Text: "Planned stop: "}
+	b := banner{Text: "Planned stop: ", general: true}
 	switch {
 	case p.Left && !p.stopping:
 		b.Text += fmt.Sprintf("cmand has stopped on %s, so this luci cannot show the cluster. To rejoin, run systemctl start cmand.", local)

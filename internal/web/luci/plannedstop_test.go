@@ -16,7 +16,7 @@ import (
 func bannerText(t *testing.T, f *feed) string {
 	p, _ := f.now(t.Context())
 	var lines []string
-	for _, b := range banners(p, time.Now()) {
+	for _, b := range banners(p, time.Now(), "") {
 		if b.Bad {
 			b.Text = "!" + b.Text
 		}
@@ -97,16 +97,16 @@ func TestPlannedStopHidesNoDanger(t *testing.T) {
 	f, st = stopping()
 	st.Fencing = []cluster.Fencing{{Node: 2}}
 	f.store(wire.Event{Status: st})
-	expect(f, "!n2 has been waiting to be fenced")
+	expect(f, "!n2 awaits fencing")
 
 	f, _ = stopping()
 	f.err, f.exited = io.EOF, true // a crash while vm:a is running
-	expect(f, "!cmand is not responding")
+	expect(f, "!Cannot contact cmand")
 
 	st = healthyPicture().Status
 	st.Quorate = false
 	f.store(wire.Event{Status: st}) // the next cmand
-	expect(f, "!This partition has no quorum")
+	expect(f, "!This node has no quorum")
 
 	f, _ = stopping()
 	f.store(wire.Event{Status: healthyPicture().Status})

@@ -2,10 +2,12 @@ package luci
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"time"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
@@ -30,13 +32,16 @@ func (f *feed) fetchProtection(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, replyTime)
 	defer cancel()
 	var latest *cluster.Protection
+	problem := ""
 	if report, err := f.cmand.Protection(ctx); err == nil {
 		latest = &report
+	} else if !errors.Is(err, &wire.Refusal{Code: wire.NoQuorum}) {
+		problem = wire.SystemError(err)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !reflect.DeepEqual(latest, f.protection) {
-		f.protection = latest
+	if !reflect.DeepEqual(latest, f.protection) || problem != f.noReport {
+		f.protection, f.noReport = latest, problem
 		f.notify()
 	}
 }

@@ -2,7 +2,6 @@ package luci
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -30,13 +29,15 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 		if !want(s) {
 			continue
 		}
-		r := row{Service: s, Node: p.NodeName(s.Owner), Runs: s.Owner != 0, Class: "busy", Migration: p.migration(s.Name), Waits: p.waitsFor(s), Since: p.arrivals.since(s)}
+		r := row{Service: s, Node: p.NodeName(s.Owner), Runs: s.Owner != 0, Class: "busy", Migration: p.migration(s.Name), Waits: p.waitsFor(s), Since: p.since(s)}
 		if !r.Runs {
 			r.Node = p.NodeName(s.LastOwner)
 		}
 		switch s.State {
 		case cluster.Started:
-			r.Class = "good"
+			if r.Class = "good"; s.Unready {
+				r.Class = "busy"
+			}
 		case cluster.Stopped, cluster.Disabled:
 			r.Class = "off"
 		case cluster.Failed:
@@ -62,6 +63,10 @@ func (r row) GuestNote() string {
 		return "guest agent " + r.Agent.Describe()
 	case r.Booting:
 		return "not ready yet"
+	case r.Unready:
+		return "not ready"
+	case r.State == cluster.Started && r.Incident != nil:
+		return "but " + string(r.Incident.Kind)
 	}
 	return ""
 }
@@ -98,12 +103,11 @@ func (q *request) service() error {
 		Verdicts    []verdict
 		Past        []cluster.Entry
 		Line        timeLine
-		Silent      bool     // the history is unavailable
-		Why         string   // reason for the current placement
-		Advice      []string // what an administrator must do, if anything
-		ElementPath string   // path of the service's element in cluster.conf
+		Silent      bool   // the history is unavailable
+		Why         string // reason for the current placement
+		ElementPath string // path of the service's element in cluster.conf
 	}{r, q.parts(r), offered(s), r.IsVM() && q.offersConsole(), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
-		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
+		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), serviceAt(s.Name)})
 }
 
 // serviceAt returns the path of a service's element in cluster.conf, such as rm/vm=web for vm:web.
@@ -118,38 +122,6 @@ func (p picture) waitsFor(s cluster.Service) string {
 		return ""
 	}
 	return p.NodeName(s.LastOwner)
-}
-
-// advice tells an administrator what to do about a service that cmand cannot recover.
-func (p picture) advice(s cluster.Service) []string {
-	if len(s.DuplicateOn) > 1 {
-		return []string{"The service is active on multiple nodes that write to the same disk (split brain). Stop all but one instance immediately (virsh destroy for a VM), then check its file systems."}
-	}
-	if s.State == cluster.Failed {
-		return []string{fmt.Sprintf("The service failed to stop and may still be running on %s. Log in to that node and stop its remaining resources. Then disable the service and enable it again.", p.NodeName(s.LastOwner))}
-	}
-	if i := s.Incident; i != nil && p.waitsFor(s) == "" {
-		remedy := map[cluster.IncidentKind]string{
-			cluster.IncidentDown:     "Fix the cause, then enable the service.",
-			cluster.IncidentBlocked:  "Check the Fencing page, and cmand and libvirt on that node.",
-			cluster.IncidentImpaired: "Repair the storage, the network or the guest. A VM that an I/O error has paused is then resumed.",
-			cluster.IncidentDegraded: "Fix the resource, then restart it with Repair (convalesce).",
-		}
-		if s.Agent == cluster.AgentSilent {
-			remedy[cluster.IncidentImpaired] = "Look at its console. If the guest hangs, reset it."
-		}
-		if s.Retrying {
-			remedy[cluster.IncidentDown] = "Fix the cause. The start is repeated automatically."
-		}
-		if s.Suspended {
-			remedy[i.Kind] = "Click Resume to let it continue. The cluster resumes it only to shut it down."
-		}
-		if s.AwaitsCapacity {
-			remedy[i.Kind] = "Stop or move another service, or add a node."
-		}
-		return []string{i.Describe(s.Name) + ". " + remedy[i.Kind]}
-	}
-	return nil
 }
 
 // node shows one node, its services, and actions such as drain.

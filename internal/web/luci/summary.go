@@ -10,17 +10,10 @@ import (
 
 // summary is the verdict at the top of the Status page.
 type summary struct {
-	Healthy     bool
-	Headline    string       // empty if only the banners have something to report
-	Counts      string       // nodes, services and guests
-	Unprotected []guestGroup // running guests that would not survive a node failure, by cause
-	Assumptions []assumption
-}
-
-// guestGroup names guests that lack protection for the same reason.
-type guestGroup struct {
-	Cause, Names string
-	Link, More   string
+	Healthy  bool
+	Assumes  bool   // the Protection section lists assumptions
+	Headline string // empty if only the banners have something to report
+	Counts   string // nodes, services and guests
 }
 
 // assumption is a condition of failover that the protection report cannot verify.
@@ -34,10 +27,10 @@ func (v view) Summary() *summary {
 	if !v.responds || !v.Status.Quorate || v.Planned() {
 		return nil
 	}
-	running, unprotected, groups := v.countGuests()
-	s := &summary{Counts: v.counts(running), Unprotected: groups, Assumptions: v.Assumptions()}
+	running, unprotected := v.countGuests()
+	s := &summary{Counts: v.counts(running), Assumes: len(v.Assumptions()) > 0}
 	unsettled := func(s cluster.Service) bool { return !slices.Contains(settledStates, s.State) }
-	quiet := len(v.Banners) == 0 && !slices.ContainsFunc(v.Status.Services, unsettled)
+	quiet := !slices.ContainsFunc(v.Banners, func(b banner) bool { return !b.past }) && !slices.ContainsFunc(v.Status.Services, unsettled)
 	switch {
 	case unprotected == 1:
 		s.Headline = "1 running guest is not protected."
@@ -45,8 +38,6 @@ func (v view) Summary() *summary {
 		s.Headline = fmt.Sprintf("%d running guests are not protected.", unprotected)
 	case v.Protection == nil:
 		s.Headline = "The protection of the services is unknown."
-	case len(v.Protection.Risks)+len(v.Protection.Defects) > 0:
-		s.Headline = v.Protection.Summary()
 	case quiet && len(v.unlisted()) == 0:
 		s.Healthy, s.Headline = true, "The cluster is healthy."
 	}
@@ -73,39 +64,27 @@ func (p picture) counts(guests int) string {
 
 // countGuests counts the running guests of all members, managed or not, and those that would not survive the failure
 // of a node.
-func (p picture) countGuests() (running, unprotected int, groups []guestGroup) {
+func (p picture) countGuests() (running, unprotected int) {
 	var report cluster.Protection
 	if p.Protection != nil {
 		report = *p.Protection
 	}
 	endangered := report.Unprotected()
-	var protected int
-	var manual, pinned, atRisk []string
+	protected, unprotected := 0, len(p.Status.RunningUnmanaged())
 	for _, s := range p.Status.Services {
 		_, hasRisk := slices.BinarySearch(endangered, s.Name)
 		booting := s.State == cluster.Starting && p.migration(s.Name) == nil
-		switch guests := s.Domains(); {
+		switch guests := len(s.Domains()); {
 		case s.Owner == 0 && slices.Contains(report.RunningDisabled, s.Name):
-			manual = append(manual, guests...)
+			unprotected += guests
 		case s.Owner == 0 || booting:
-		case slices.Contains(report.Pinned, s.Name):
-			pinned = append(pinned, guests...)
-		case hasRisk || s.NoFailoverTarget || s.Flags&cluster.Frozen != 0:
-			atRisk = append(atRisk, guests...)
+		case hasRisk || s.NoFailoverTarget || s.Flags&cluster.Frozen != 0 || slices.Contains(report.Pinned, s.Name):
+			unprotected += guests
 		default:
-			protected += len(guests)
+			protected += guests
 		}
 	}
-	add := func(names []string, cause, to, more string) {
-		if unprotected += len(names); len(names) > 0 {
-			groups = append(groups, guestGroup{cause, cluster.Abbreviate(names), to, more})
-		}
-	}
-	add(p.Status.RunningUnmanaged(), "Not in cluster.conf", link("/vms", "filter", "unmanaged"), "Show")
-	add(manual, "Disabled, but last seen running; enable or disable", link("/vms", "filter", "disabled"), "Show")
-	add(pinned, "Allowed on one node only", "", "")
-	add(atRisk, "At risk if a node fails", "#protection", "Details")
-	return protected + unprotected, unprotected, groups
+	return protected + unprotected, unprotected
 }
 
 // unlisted returns the members that have not reported their guests.
@@ -150,6 +129,9 @@ func (p picture) shortNames(nodes []string) string {
 func (p picture) ProtectionSummary() string {
 	r := p.Protection
 	text := r.Summary()
+	if len(r.Risks) > 0 { // the report's total includes the services that are still starting
+		text = "At risk if a node fails: " + cluster.Abbreviate(r.Unprotected()) + "."
+	}
 	unverified := len(r.FencedOnlyByBMC)+len(r.FenceUnchecked)+len(r.FenceUnproven) > 0
 	if unverified && len(r.Risks)+len(r.Defects)+len(r.Unproven) == 0 && r.Services > 0 {
 		text = strings.TrimSuffix(text, ".") + ", provided that the failed node can be fenced."

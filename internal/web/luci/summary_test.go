@@ -20,6 +20,17 @@ func healthyPicture() picture {
 	return p
 }
 
+// statusText returns the text of the Status page.
+func statusText(t *testing.T, p picture) string {
+	var page strings.Builder
+	v := view{picture: p, responds: p.err == nil, Banners: banners(p, p.received, ""), Page: p.board("", func() map[string][]cluster.Candidate { return nil })}
+	v.Verdict = v.Summary()
+	if err := render(&page, "status", v); err != nil {
+		t.Fatal(err)
+	}
+	return html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page.String(), ""))
+}
+
 func TestSummary(t *testing.T) {
 	const healthy = "The cluster is healthy."
 	guests := func(all ...cluster.Guest) func(*picture) {
@@ -31,10 +42,10 @@ func TestSummary(t *testing.T) {
 	}{
 		{func(*picture) {}, []string{healthy, "2 of 2 nodes online, 1 of 2 services started, 1 guest running."}},
 		{guests(cluster.Guest{Name: "template"}, cluster.Guest{Name: "a", Running: true}), []string{healthy, "1 guest running"}},
-		{guests(cluster.Guest{Name: name("x"), Running: true}), []string{"1 running guest is not protected.", "2 guests running", "Not in cluster.conf: " + name("x")}},
-		{func(p *picture) { p.Protection.RunningDisabled = []string{"vm:off"} }, []string{"2 guests running", "last seen running; enable or disable: off"}},
-		{func(p *picture) { p.Protection.Pinned = []string{"vm:a"} }, []string{"Allowed on one node only: a"}},
-		{func(p *picture) { p.Protection.Risks = []cluster.Risk{{Services: []string{"vm:a"}}} }, []string{"At risk if a node fails: a"}},
+		{guests(cluster.Guest{Name: name("x"), Running: true}), []string{"1 running guest is not protected.", "2 guests running", "not in cluster.conf: " + name("x")}},
+		{func(p *picture) { p.Protection.RunningDisabled = []string{"vm:off"} }, []string{"2 guests running", "last seen running; enable or disable: vm:off"}},
+		{func(p *picture) { p.Protection.Pinned = []string{"vm:a"} }, []string{"1 running guest is not protected.", "vm:a, which can run on one node only"}},
+		{func(p *picture) { p.Protection.Risks = []cluster.Risk{{Services: []string{"vm:a"}}} }, []string{"At risk if a node fails: vm:a"}},
 		{func(p *picture) { p.Protection = nil }, []string{"protection of the services is unknown"}},
 		{func(p *picture) { p.Protection.FencedOnlyByBMC = []string{name("n1")} }, []string{healthy, "This assumes", "Only a BMC can fence " + name("n1")}},
 		{func(p *picture) { p.Protection.FenceUnproven = []string{"n2"} }, []string{healthy, "fence_check --prove"}},
@@ -45,11 +56,7 @@ func TestSummary(t *testing.T) {
 	} {
 		p := healthyPicture()
 		c.change(&p)
-		var page strings.Builder
-		if err := render(&page, "summary", view{picture: p, responds: true, Banners: banners(p, p.received)}.Summary()); err != nil {
-			t.Fatal(err)
-		}
-		text := html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page.String(), ""))
+		text := statusText(t, p)
 		if !containsAll(text, c.want) || strings.Contains(text, healthy) != (c.want[0] == healthy) {
 			t.Errorf("the summary is %q; want %q", text, c.want)
 		}

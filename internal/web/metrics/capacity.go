@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -37,13 +36,16 @@ func capacity(st cluster.Status, emit emitFunc) {
 	}
 }
 
-// protection exports the services that would not survive a node failure. Without quorum, it exports nothing.
+// protection exports the alarms and, with quorum, the services that would not survive a node failure.
 func (e *exporter) protection(ctx context.Context, emit emitFunc) error {
-	report, err := e.cmand.Protection(ctx)
-	if errors.Is(err, &wire.Refusal{Code: wire.NoQuorum}) {
-		return nil
-	} else if err != nil {
+	facts, err := e.cmand.Facts(ctx)
+	alarms(facts, emit)
+	report := facts.Report
+	switch {
+	case err != nil || !facts.Status.Quorate:
 		return err
+	case report == nil:
+		return errors.New(facts.NoReport)
 	}
 	emit(unprotected, float64(len(report.Unprotected())))
 	counts := map[[2]string]int{}

@@ -36,7 +36,7 @@ func TestAlertRules(t *testing.T) {
 	promtool(t, "test", "rules", "../../../contrib/prometheus/fangnetz_test.yml")
 	rules, tests := readFile(t, "../../../contrib/prometheus/fangnetz.rules.yml"), readFile(t, "../../../contrib/prometheus/fangnetz_test.yml")
 	for _, alert := range found(rules, `(?m)alert: (\w+)$`) {
-		if strings.Count(tests, "alertname: "+alert) < 1 {
+		if general := strings.Contains(rules, `{rule="`+alert); !general && !strings.Contains(tests, "alertname: "+alert) { // see TestEveryAlarm
 			t.Errorf("%s is not tested", alert)
 		}
 	}
@@ -129,7 +129,7 @@ func TestDashboard(t *testing.T) {
 	}
 	var asked []query
 	for _, expr := range expressions(t) {
-		expr = strings.NewReplacer("$instance", "node1:9664", "$__rate_interval", "5m", " or vector(0)", "").Replace(expr)
+		expr = strings.NewReplacer("$instance", "node1:9664", "$__rate_interval", "5m", ` or 0 * count(fangnetz_config_version{instance="$instance"})`, "").Replace(expr)
 		asked = append(asked, query{"count(" + expr + ") > bool 0", "90m", []sample{{"{}", 1}}})
 	}
 	if len(emitted) < 50 || len(asked) < 20 {

@@ -1,0 +1,107 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/alarm"
+	"fangnetz/internal/model/cluster"
+)
+
+// released has the check and the severity that --json has shown for an alarm since an earlier release.
+var released = map[alarm.Code]struct{ check, severity string }{
+	alarm.NoQuorum:        {"quorum", cluster.FoundError},
+	alarm.DeviceOffline:   {"quorum", cluster.FoundError},
+	alarm.DeviceFault:     {"quorum", cluster.FoundWarning},
+	alarm.HeuristicFails:  {"quorum", cluster.FoundWarning},
+	alarm.NoReport:        {"protection", cluster.FoundWarning},
+	alarm.Unprotected:     {"protection", cluster.FoundWarning},
+	alarm.FenceWiring:     {"protection", cluster.FoundError},
+	alarm.FenceDevice:     {"protection", cluster.FoundError},
+	alarm.WatchdogMissing: {"protection", cluster.FoundError},
+	alarm.WatchdogTest:    {"protection", cluster.FoundError},
+	alarm.ClockWrong:      {"clocks", cluster.FoundWarning},
+	alarm.NoSharedStorage: {"dlm", cluster.FoundWarning},
+	alarm.Overcommitted:   {"capacity", cluster.FoundWarning},
+	alarm.AntiAffinity:    {"anti-affinity", cluster.FoundWarning},
+}
+
+// examinedBy has the checks that find the cause of an alarm themselves, with more detail.
+var examinedBy = map[alarm.Code][]string{
+	alarm.NodeOffline:   {"cmand"},
+	alarm.NodeNotMember: {"cmand"},
+	alarm.NodeUnusable:  {"dlm"},
+	alarm.FenceDevice:   {"fence devices"},
+	alarm.MigrationPath: {"direct path", "ssh"},
+}
+
+func findingOf(a alarm.Alarm) cluster.Finding {
+	severity := cluster.FoundWarning
+	if a.Planned() {
+		severity = cluster.FoundAdvice
+	} else if a.Severity == alarm.Critical {
+		severity = cluster.FoundError
+	}
+	known := released[a.Code]
+	if a.Code == alarm.Unprotected {
+		a.Text, a.Action = a.Text+".", ""
+	}
+	return cluster.Finding{Severity: cmp.Or(known.severity, severity), Check: cmp.Or(known.check, "alarms"),
+		Node: a.Node, Alarm: string(a.Code), Text: a.Text, Action: a.Action, Command: a.Command}
+}
+
+// localAlarms reports the alarms that only this node knows. It reports nothing if cmand does not answer, because the
+// doctor may be run before cmand has ever been started.
+func localAlarms(ctx context.Context, h *host, out *notes) error {
+	if h.Status == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	st, err := h.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	st.Lasting = nil // the doctor is asked about this moment
+	for _, a := range alarm.List(alarm.Facts{Status: st}) {
+		f := findingOf(a)
+		if unused := a.Code == alarm.DeviceOffline && st.Device.Disk != nil && st.Device.Disk.Unused; unused {
+			f.Severity = cluster.FoundWarning
+		}
+		if a.Local() && !strings.Contains(a.Text, qdisk.BlockingProblem) { // witnessStorage reports that
+			out.addFinding(f)
+		}
+	}
+	return nil
+}
+
+// WithAlarms completes the findings of the nodes with the alarms of the cluster, and with what is unproven. It also
+// lists the risks that another alarm explains, because it is the only command that prints the protection report.
+func WithAlarms(found []cluster.Finding, f alarm.Facts) []cluster.Finding {
+	ofNodes := found
+	if f.Status.Lasting != nil { // a wrong clock is a finding at once
+		f.Status.Lasting = slices.Clone(f.Status.Lasting)
+		for _, m := range f.Status.Members {
+			f.Status.Lasting = append(f.Status.Lasting, alarm.Key(alarm.ClockWrong, m.Name))
+		}
+		slices.Sort(f.Status.Lasting)
+	}
+	for _, a := range alarm.WithConsequences(f) {
+		examined := slices.ContainsFunc(ofNodes, func(o cluster.Finding) bool {
+			sameNode := o.Node == a.Node || strings.Contains(o.Text, " "+a.Node+":")
+			return sameNode && o.Severity != cluster.FoundAdvice && slices.Contains(examinedBy[a.Code], o.Check)
+		})
+		repeats := examined && a.Severity < alarm.Critical || a.Explained && a.Code != alarm.Unprotected
+		if !repeats && (!a.Local() || a.Code == alarm.CmandDown) {
+			found = append(found, findingOf(a))
+		}
+	}
+	if f.Report != nil {
+		found = append(found, unproven(*f.Report)...)
+	}
+	return found
+}

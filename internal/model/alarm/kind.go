@@ -1,0 +1,139 @@
+package alarm
+
+import (
+	"slices"
+	"time"
+)
+
+// Code names a kind of alarm. A released code keeps its meaning.
+type Code string
+
+// The codes. docs/troubleshooting.md has a row for each.
+const (
+	CmandDown       Code = "cmand_down"
+	NoMessages      Code = "no_messages"
+	NoQuorum        Code = "no_quorum"
+	NoReport        Code = "no_report"
+	NodeOffline     Code = "node_offline"
+	NodeUnusable    Code = "node_unusable"
+	NodeNotMember   Code = "node_not_member"
+	FencingFailed   Code = "fencing_failed"
+	Duplicate       Code = "service_duplicate"
+	ServiceDown     Code = "service_down"
+	ServiceBlocked  Code = "service_blocked"
+	ServiceFailed   Code = "service_failed"
+	ServiceImpaired Code = "service_impaired"
+	ServiceDegraded Code = "service_degraded"
+	GuestNotReady   Code = "guest_not_ready"
+	GuestAgent      Code = "guest_agent"
+	GuestUnmanaged  Code = "guest_unmanaged"
+	GuestDisabled   Code = "guest_disabled"
+	RecordBehind    Code = "record_behind"
+	RebootStopped   Code = "reboot_stopped"
+	Maintenance     Code = "maintenance"
+	Locked          Code = "locked"
+	DeviceOffline   Code = "quorum_device_offline"
+	DeviceFault     Code = "quorum_device_fault"
+	FenceWiring     Code = "fence_wiring"
+	FenceDevice     Code = "fence_device"
+	WatchdogMissing Code = "watchdog_missing"
+	WatchdogTest    Code = "watchdog_test"
+	MigrationPath   Code = "migration_path"
+	StoragePath     Code = "storage_path"
+	Unprotected     Code = "unprotected"
+	LinkDown        Code = "link_down"
+	ClockWrong      Code = "clock_wrong"
+	OutageInactive  Code = "outage_timeout_inactive"
+	HeuristicFails  Code = "heuristic_fails"
+	NoSharedStorage Code = "storage_unavailable"
+	Overcommitted   Code = "overcommitted"
+	AntiAffinity    Code = "anti_affinity"
+)
+
+// Kind holds the defaults of the alarms with one code.
+type Kind struct {
+	Code     Code
+	Severity Severity
+	Delay    time.Duration // how long the condition lasts before anyone is notified
+	// Transient is set if the condition also occurs briefly in a healthy cluster. No channel shows it before its Delay.
+	Transient bool
+	Action    string // what to do, in sentences
+	Command   string // a command that helps with Action, or ""
+	scope     scope
+}
+
+// scope is the part of the Facts from which an alarm follows.
+type scope int
+
+const (
+	ofNode    scope = iota // the status; each node has its own answer
+	ofCluster              // the status of a quorate node
+	ofService              // the same, while the service is monitored
+	ofReport
+)
+
+// Local reports whether the alarm concerns the node that has answered, and another node may not have it.
+func (k Kind) Local() bool { return k.scope == ofNode }
+
+const (
+	// IncidentDelay outlasts the incidents of an ordinary failover or cluster start.
+	IncidentDelay = 30 * time.Second
+	defectDelay   = time.Minute
+	joinDelay     = 2 * time.Minute
+	bootDelay     = 5 * time.Minute
+	reminderDelay = time.Hour
+	// plannedDelay outlasts a night's backup of a frozen VM, and the repair of a drained node.
+	plannedDelay = 12 * time.Hour
+
+	lasting, transient = false, true
+)
+
+// Kinds lists all kinds. SUBJECT in a command stands for the subject of the alarm.
+var Kinds = []Kind{
+	{CmandDown, Critical, joinDelay, lasting, "Start cmand on this node, or find out why it hangs.", "systemctl status cmand", ofNode},
+	{NoMessages, Critical, defectDelay, lasting, "Check corosync and the cluster network. This node shows an old state.", "corosync-cfgtool -s", ofNode},
+	{NoQuorum, Critical, joinDelay, lasting, "Start the missing nodes, or repair the cluster network.", "cman_tool nodes", ofNode},
+	{NoReport, Unknown, bootDelay, lasting, "Check the load of this node, and the log.", "journalctl -u cmand", ofReport},
+	{NodeOffline, Warning, joinDelay, lasting, "Check its power and network, and start it. It rejoins by itself.", "", ofCluster},
+	{NodeUnusable, Warning, joinDelay, lasting, "Repair the node. It then takes services again.", "ssh SUBJECT journalctl -u cmand", ofCluster},
+	{NodeNotMember, Warning, bootDelay, lasting, "Start cmand there, unless it is joining or leaving.", "ssh SUBJECT systemctl status cmand", ofCluster},
+	{FencingFailed, Critical, IncidentDelay, lasting, "Repair the fence device. Or switch the node off yourself, and then run fence_ack_manual.", "fence_tool ls -n", ofCluster},
+	{Duplicate, Critical, 0, lasting, "Stop all but one instance immediately (virsh destroy for a VM), then check its file systems.", "", ofCluster},
+	{ServiceDown, Critical, IncidentDelay, lasting, "Fix the cause, then enable the service.", "clusvcadm -e SUBJECT", ofService},
+	{ServiceBlocked, Critical, IncidentDelay, lasting, "Check fencing, and cmand and libvirt on that node.", "fence_tool ls -n", ofService},
+	{ServiceFailed, Critical, IncidentDelay, lasting, "Stop its remaining resources on its last node. Then disable the service, and enable it again.", "", ofService},
+	{ServiceImpaired, Critical, IncidentDelay, lasting, "Repair the storage, the network or the guest. A VM that an I/O error has paused is then resumed.", "", ofService},
+	{ServiceDegraded, Warning, IncidentDelay, lasting, "Fix the cause. Restart a failed resource with Repair (clusvcadm -c).", "", ofService},
+	{GuestNotReady, Warning, defectDelay, lasting, "Look at its console. If the guest is only slow, raise ready_timeout.", "", ofService},
+	{GuestAgent, Warning, bootDelay, transient, "Look at its console, and start qemu-guest-agent in the guest.", "", ofService},
+	{GuestUnmanaged, Warning, reminderDelay, lasting, "Add each guest with ccs --addvm NAME --activate, or shut it down.", "", ofCluster},
+	{GuestDisabled, Warning, reminderDelay, lasting, "Enable it to protect it, or disable it to shut it down.", "", ofReport},
+	{RecordBehind, Warning, defectDelay, transient, "Check the node's log, and the free space in /var/lib/cmand.", "", ofCluster},
+	{RebootStopped, Warning, IncidentDelay, lasting, "No further node is rebooted until you repeat the request.", "", ofCluster},
+	{Maintenance, Warning, reminderDelay, lasting, "End it when the work is done.", "clusvcadm --maintenance off", ofCluster},
+	{Locked, Warning, reminderDelay, lasting, "No service is started or recovered until you unlock it. Fencing remains active.", "clusvcadm -u", ofCluster},
+	{DeviceOffline, Warning, joinDelay, lasting, "Repair it soon: the failure of a node could now stop all services.", "tail /var/log/cluster/qdiskd.log", ofNode},
+	{DeviceFault, Warning, defectDelay, lasting, "Repair it before a node fails or restarts. ccs --setwitness creates a new witness.", "tail /var/log/cluster/qdiskd.log", ofNode},
+	{FenceWiring, Critical, defectDelay, lasting, "Correct the device with ccs --change, or correct the cables and run fence_check --prove.", "ipmitool lan print", ofReport},
+	{FenceDevice, Warning, defectDelay, lasting, "Repair the device, or correct it with ccs --change. Then query it again.", "fence_check --all -e", ofReport},
+	{WatchdogMissing, Warning, defectDelay, lasting, "Load a driver on that node, unless cmand doctor names another cause.", "modprobe softdog; systemctl restart cmand", ofReport},
+	{WatchdogTest, Warning, defectDelay, lasting, "Use another driver, restart cmand, and run fence_check --prove.", "wdctl", ofReport},
+	{MigrationPath, Warning, bootDelay, lasting, "Repair the SSH login, or open the migration ports.", "cmand doctor", ofReport},
+	{StoragePath, Warning, defectDelay, lasting, "Repair the path before the next one fails.", "ssh SUBJECT multipath -ll", ofReport},
+	{Unprotected, Warning, 3 * bootDelay, lasting, "Fix the cause before that node fails.", "", ofReport},
+	{LinkDown, Warning, IncidentDelay, transient, "Repair the link while the cluster uses the others.", "corosync-cfgtool -s", ofNode},
+	{ClockWrong, Warning, bootDelay, transient, "Synchronize its clock.", "chronyc makestep || systemctl restart systemd-timesyncd", ofCluster},
+	{OutageInactive, Warning, bootDelay, transient, "Fix the cause. Until then, a network outage stops the guests.", "", ofNode},
+	{HeuristicFails, Notice, 0, lasting, "Repair what the heuristic tests.", "tail /var/log/cluster/qdiskd.log", ofNode},
+	{NoSharedStorage, Notice, 0, lasting, "Install what is missing, or remove the storage from the configuration.", "", ofCluster},
+	{Overcommitted, Notice, 0, lasting, "Move or shrink a VM, or add memory.", "clusvcadm --rebalance --dry-run", ofCluster},
+	{AntiAffinity, Notice, 0, lasting, "Move one of the services.", "clusvcadm --rebalance --dry-run", ofCluster},
+}
+
+// kindOf rates an unknown code, which a later cmand may report, as a warning.
+func kindOf(code Code) Kind {
+	if i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == code }); i >= 0 {
+		return Kinds[i]
+	}
+	return Kind{Code: code, Severity: Warning, Delay: defectDelay, scope: ofReport}
+}

@@ -1,0 +1,166 @@
+package alarm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// maxClockOffset is the largest tolerated difference between a node's clock and the clocks of the majority.
+const maxClockOffset = 5 * time.Second
+
+func (l *lister) nodeName(id cluster.NodeID) string { return l.NodeName(id, "node "+id.String()) }
+
+func (l *lister) addNode(code Code, node, text string) *Alarm {
+	a := l.add(code, node, text)
+	a.Node = node
+	return a
+}
+
+// rolling reports whether a rolling reboot is under way.
+func rolling(st cluster.Status) bool { return st.Reboot.Open() && st.Reboot.Incident == nil }
+
+// awayByPlan reports whether a rolling reboot or a shutdown of the cluster explains why a node is not fit.
+func (l *lister) awayByPlan(id cluster.NodeID) bool {
+	pending := l.Reboot.Pending()
+	itsTurn := rolling(l.Status) && len(pending) > 0 && pending[0].ID == id
+	return (itsTurn || l.Manager.Stopping) && !l.AwaitsFencing(id)
+}
+
+func (l *lister) quorum() {
+	local := l.Member(l.Local)
+	if !l.Quorate {
+		why := cmp.Or(l.Waiting, local.Problem)
+		if a := l.add(NoQuorum, local.Name, "this node has no quorum: "+why); why != "" {
+			a.Action = "No service starts until then."
+		}
+	}
+	if l.Manager.ServiceRefusal == cluster.TryAgain {
+		l.add(NoMessages, local.Name, "this node receives no cluster messages")
+	}
+}
+
+func (l *lister) nodes() {
+	for _, f := range l.Fencing {
+		l.fencing(f)
+	}
+	for _, m := range l.Members {
+		var a *Alarm
+		switch {
+		case m.QuorumDevice || l.AwaitsFencing(m.ID):
+		case !m.Online && m.Configured:
+			a = l.addNode(NodeOffline, m.Name, m.Name+" is offline")
+		case m.Online && m.Problem != "":
+			a = l.addNode(NodeUnusable, m.Name, m.Name+" cannot run services: "+m.Problem)
+		case m.Online && !m.Manager:
+			a = l.addNode(NodeNotMember, m.Name, "the cmand of "+m.Name+" is not a member")
+		}
+		if a != nil {
+			a.Explained = !l.Quorate && m.Online
+			a.plannedIf(l.awayByPlan(m.ID))
+		}
+	}
+}
+
+func (l *lister) fencing(f cluster.Fencing) {
+	name := l.nodeName(f.Node)
+	var blocked []string
+	for _, s := range l.Services {
+		if l.waitsForFencing(s) && s.LastOwner == f.Node {
+			blocked = append(blocked, s.Name)
+		}
+	}
+	effect := ""
+	if len(blocked) > 0 {
+		effect = ", so " + cluster.Abbreviate(blocked) + " cannot fail over"
+	}
+	a := l.addNode(NodeOffline, name, name+" awaits fencing"+effect+": "+f.Waiting)
+	a.Explained, a.Action = f.Attempts > 0, "Its services may still be running. They restart by themselves once it is fenced."
+	if l.Manager.Maintenance == cluster.InMaintenance {
+		a.Action = "It will be fenced if it is still missing when maintenance mode ends."
+	}
+	if len(blocked) > 0 || f.Waiting != "" && slices.ContainsFunc(l.Services, outOfService) {
+		a.Severity = Critical
+	}
+	if f.Attempts > 0 {
+		if a = l.addNode(FencingFailed, name, name+" cannot be fenced"+effect+": "+f.Cause()); f.Waiting != "" {
+			a.Text += "; " + f.Waiting
+		}
+	}
+}
+
+func (l *lister) modes() {
+	if l.Reboot.Open() && l.Reboot.Incident != nil {
+		l.add(RebootStopped, cluster.RebootSubject, l.Reboot.Incident.Describe(cluster.RebootSubject))
+	}
+	if m := l.Manager.Maintenance; m != "" {
+		if a := l.add(Maintenance, l.Cluster.Name, "maintenance mode suspends recovery"); m != cluster.InMaintenance {
+			a.Action, a.Command = "Cluster "+m.Notice()+".", ""
+		}
+	}
+	if l.Manager.Locked {
+		l.add(Locked, l.Cluster.Name, "the cluster is locked")
+	}
+}
+
+func (l *lister) quorumDevice() {
+	d := l.Device
+	if d == nil {
+		return
+	}
+	title := "the " + d.Title() + " " + d.Name
+	add := func(code Code, text string) *Alarm {
+		a := l.add(code, d.Name, text)
+		if d.Kind != cluster.DeviceDisk {
+			a.Action, a.Command = kindOf(DeviceOffline).Action, "corosync-qdevice-tool -sv"
+		}
+		return a
+	}
+	switch {
+	case !d.Voting && d.Disk != nil && d.Disk.Unused:
+		a := add(DeviceOffline, title+" does not vote, and has never worked on this node: "+d.Problem)
+		a.Action, a.Command = "Remove <quorumd>, or provide the disk. Until then, two_node applies and fencing decides a split.", "mkqdisk -L"
+		return
+	case !d.Voting:
+		add(DeviceOffline, title+" does not vote: "+d.Problem)
+	case d.Problem != "":
+		add(DeviceFault, title+" has a fault: "+d.Problem)
+	}
+	for _, name := range l.InactiveOnDisk() {
+		a := add(DeviceFault, name+" is not active on "+title)
+		a.Action, a.Command = "Check that node's heuristics, and that it uses the same disk.", "mkqdisk -d -L"
+		a.plannedIf(rolling(l.Status))
+	}
+	if d.Disk == nil {
+		return
+	}
+	for i, h := range d.Disk.Heuristics {
+		if h.Misses > 0 {
+			add(HeuristicFails, fmt.Sprintf("heuristic %d of the quorum disk fails; the score is %d, and %d is required", i+1, d.Disk.Score, d.Disk.MinScore))
+		}
+	}
+}
+
+// redundancy adds the faults of nodes that stop no service yet.
+func (l *lister) redundancy() {
+	for _, link := range l.LinksDown {
+		name := fmt.Sprint("link ", link.Number)
+		l.add(LinkDown, name, "cluster "+name+" to "+l.nodeName(link.Node)+" is down")
+	}
+	if l.OutageProblem != "" {
+		l.add(OutageInactive, l.Cluster.Name, "outage_timeout is not in effect: "+l.OutageProblem).plannedIf(l.Manager.MixedReleases)
+	}
+	for _, m := range l.Members {
+		if m.ClockOffset != nil {
+			if off := time.Duration(*m.ClockOffset) * time.Millisecond; off.Abs() > maxClockOffset {
+				l.addNode(ClockWrong, m.Name, fmt.Sprintf("the clock of %s differs from the other nodes by %v", m.Name, off.Round(100*time.Millisecond)))
+			}
+		}
+		if s := m.Storage; s != nil && s.State == cluster.StorageUnavailable {
+			l.addNode(NoSharedStorage, m.Name, "shared storage is configured but cannot start on "+m.Name+": "+s.Reason)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package alarm
+
+import (
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// OfIncident returns the code of an incident.
+func OfIncident(kind cluster.IncidentKind) Code {
+	if kind == cluster.IncidentStopped {
+		return RebootStopped
+	}
+	return Code("service_" + kind)
+}
+
+func outOfService(s cluster.Service) bool {
+	return s.Incident != nil && s.Incident.Kind != cluster.IncidentDegraded
+}
+
+func monitored(st *cluster.Status, s cluster.Service) bool {
+	return st.Quorate && st.Manager.Maintenance != cluster.InMaintenance && s.Flags&cluster.Frozen == 0
+}
+
+func (l *lister) waitsForFencing(s cluster.Service) bool {
+	return s.Incident != nil && s.Incident.Kind == cluster.IncidentBlocked && l.AwaitsFencing(s.LastOwner)
+}
+
+func (l *lister) addService(code Code, service, text string) *Alarm {
+	a := l.add(code, service, text)
+	a.Service = service
+	return a
+}
+
+func (l *lister) services() {
+	behind := map[cluster.NodeID][]string{}
+	for _, s := range l.Services {
+		if len(s.DuplicateOn) > 1 {
+			var nodes []string
+			for _, id := range s.DuplicateOn {
+				nodes = append(nodes, l.nodeName(id))
+			}
+			l.addService(Duplicate, s.Name, s.Name+" is active on multiple nodes (split brain): "+strings.Join(nodes, " and "))
+		}
+		if s.Incident == nil && s.State == cluster.Failed { // it is frozen, or in maintenance mode
+			s.Incident = &cluster.Incident{Kind: cluster.IncidentFailed}
+		}
+		if s.Incident != nil {
+			l.incident(s)
+		}
+		if s.State == cluster.Started && monitored(&l.Status, s) {
+			l.guestChecks(s)
+		}
+		if r := s.Record; r != nil && l.Quorate {
+			for _, id := range r.Behind {
+				behind[id] = append(behind[id], s.Name)
+			}
+			if r.Problem != "" {
+				l.addService(RecordBehind, s.Name, "the record of "+s.Name+" is not current: "+r.Problem).Explained = outOfService(s)
+			}
+		}
+	}
+	for _, m := range l.Members {
+		if names := behind[m.ID]; len(names) > 0 {
+			l.addNode(RecordBehind, m.Name, m.Name+" lacks the current record of "+cluster.Abbreviate(names)).Explained = !usable(m)
+		}
+	}
+}
+
+func (l *lister) incident(s cluster.Service) {
+	a := l.addService(OfIncident(s.Incident.Kind), s.Name, s.Incident.Describe(s.Name))
+	a.Explained = l.waitsForFencing(s) || !l.Quorate && a.Code == ServiceBlocked || len(s.DuplicateOn) > 1
+	switch {
+	case a.Code == ServiceFailed:
+		a.Action = "It may still be running on " + l.nodeName(s.LastOwner) + ". Stop its remaining resources there. Then disable the service, and enable it again."
+	case s.AwaitsCapacity:
+		a.Action, a.Command = "Stop or move another service, or add a node.", ""
+	case s.Suspended:
+		a.Action = "Resume it to let it continue. The cluster resumes it only to shut it down."
+	case s.Retrying && a.Code == ServiceDown:
+		a.Action, a.Command = "Fix the cause. The start is repeated automatically.", ""
+	case s.Agent == cluster.AgentSilent && a.Code == ServiceImpaired:
+		a.Action = "The cluster restarts a hung guest after fault_timeout, by default a minute. To act sooner, look at its console and reset it."
+	}
+	a.plannedIf(l.Manager.Stopping && a.Code == ServiceDown)
+}
+
+func (l *lister) guestChecks(s cluster.Service) {
+	noChannel := s.Agent == cluster.AgentNoChannel
+	if s.Unready {
+		l.addService(GuestNotReady, s.Name, s.Name+" has not become ready within its ready_timeout").Explained = outOfService(s) || noChannel
+	}
+	switch {
+	case noChannel:
+		a := l.addService(GuestAgent, s.Name, "the guest check of "+s.Name+" cannot work: the VM has no agent channel")
+		a.Transient, a.Action = false, "Add the channel org.qemu.guest_agent.0 and restart the VM, or remove heartbeat and ready."
+	case s.Agent != "" && s.Agent != cluster.AgentAnswering && !s.Booting:
+		a := l.addService(GuestAgent, s.Name, "the heartbeat of "+s.Name+" fails: guest agent "+s.Agent.Describe())
+		a.Explained = outOfService(s) || s.Unready
+	}
+}

@@ -1,0 +1,44 @@
+package lab
+
+import "testing"
+
+// typed returns a script that runs a command on a terminal.
+func typed(command string) string {
+	return "TERM=xterm-unknown script -qec '" + command + "' /dev/null"
+}
+
+// TestTypedCommands mistypes the commands beside a running guest.
+func TestTypedCommands(t *testing.T) {
+	p := newWitnessPair(t, "web")
+	p.form(t)
+	run(t, p.host1, "clusvcadm", "--start", "web")
+	state := "md5sum " + confFile + "; clusvcadm -S; clustat --history web"
+	before := run(t, p.host1, "sh", "-c", state)
+	for line, form := range map[string]string{
+		"ccs --stop host2":                       "ccs -h host2 --stop",
+		"ccs --stopall host2":                    "ccs -h host2 --stop",
+		"ccs -h host2 -h host1 --stop":           "for each -h",
+		"ccs --rmvm db web --activate":           "ccs --rmvm db --activate",
+		"ccs --addfailoverdomain d orderd":       "[ordered]",
+		"ccs -f file --addvm db --activate":      "without --activate",
+		"ccs -f file -h host2 --incversion":      "without -h",
+		"clusvcadm --maintenance on host2":       "--drain",
+		"clusvcadm -l vm:web":                    "use -Z",
+		"clusvcadm -r web host2":                 "-r web -m host2",
+		"clusvcadm -d web -m host2":              "clusvcadm -d web",
+		"clusvcadm -Z web --shutdown web":        "-Z web; clusvcadm --shutdown web",
+		"cman_tool leave force -n host2":         "ccs -h NODE --stop",
+		"ccs_tool delvm web db":                  "ccs_tool delvm",
+		"ccs_tool update " + confFile + " --dry": "ccs_tool diff",
+		"fence_ack_manual host1 host2":           "fence_ack_manual host1",
+		"mkqdisk -c /root/none -l my label":      "-l LABEL",
+	} {
+		wantFailure(t, p.host1, typed(line), "nothing was done", form)
+	}
+	wantOutput(t, p.host1, state, before)
+	wantOutput(t, p.host1, typed("clusvcadm -M web"), "to "+p.host2.ClusterName(), "Success")
+	wantFailure(t, p.host1, "clusvcadm -M vm:web", "requires a target")
+	wantOutput(t, p.host1, "echo 'clusvcadm -d web surplus; true' >/root/old; "+typed("sh /root/old"), "Success")
+	wantOutput(t, p.host1, typed("clustat"), "vm:web is disabled: root@", "clusvcadm -e vm:web")
+	wantFailure(t, p.host1, "sed 's/version=\"1\"/version=\"2\"/; s/"+PowerPassword+"/wrong/' "+confFile+" | ccs_tool check --try -", "has failed its test")
+}
