@@ -54,6 +54,9 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 			nodes = append(nodes, cmp.Or(name, opt.Arg))
 		}
 	}
+	if getopt.Overridden(getopt.Parse(args, syncLetters), "").Refused(c.stderr, "ccs_sync") {
+		return 1
+	}
 	if err := c.copyFile(ctx, file, nodes, given['i']); err != nil {
 		fmt.Fprintf(c.stderr, "ccs_sync: %v\n", err)
 		return 1

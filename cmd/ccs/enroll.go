@@ -31,8 +31,9 @@ func (c *command) enroll(ctx context.Context, name string) error {
 		return err
 	}
 	c.hint("Logging in to %s once, to install an SSH key.", name)
+	c.hint("Debian and RHEL 9 refuse root's password by default. In that case, press Ctrl+C, and connect to this host with ssh -A.")
 	// Package proc would start a process group, which cannot read the terminal.
-	cmd := exec.CommandContext(ctx, "ssh", "-T", "-a", "-x", "-o", "ControlPath=none", "--", name, "sh -c "+ssh.Quote(ssh.AuthorizeScript))
+	cmd := exec.CommandContext(ctx, "ssh", "-T", "-a", "-x", "-o", "ControlPath=none", "--", name, ssh.Script(ssh.AuthorizeScript))
 	cmd.Stdin, cmd.Stderr = strings.NewReader(key+"\n"), c.stderr
 	if cmd.Run() != nil {
 		return errors.New("the key was not installed; if that host refuses root's password (PermitRootLogin), connect to this one with ssh -A")

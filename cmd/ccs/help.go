@@ -2,42 +2,55 @@ package main
 
 import "fangnetz/internal/sys/getopt"
 
-// help returns the RHCS usage message. The additions follow it on a terminal, and otherwise go to standard error
-// if that is one.
+// help returns the overview on a terminal. Otherwise it returns the RHCS usage message, and the overview goes to
+// standard error if that is a terminal.
 func (c *command) help() string {
 	if getopt.IsTerminal(c.stdout) {
-		return usage + additions
+		return overview
 	}
-	c.hint("%s", additions)
+	c.hint("%s", overview)
 	return usage
 }
 
-const additions = `
-The text above is the RHCS usage message. Fangnetz does not use ricci. It adds:
+const overview = `Usage: ccs [-h <host> | -f <file>] <action>
 
-      --setup <cluster> <node>=<bmc>...
-                               Install SSH keys, check the hosts and their BMCs,
-                               and create and start a cluster
-      --joinnode <node>=<bmc>  Check a host, and add it to the running cluster
+Daily actions:
+      --addvm <name> --activate
+                               Make a VM highly available
+      --releasevm <name>       Take a VM out of the cluster and leave it running
       --change <object> <name>=<value>...
                                Change attributes of a VM, node, fence device or
                                rm, and keep the others; -i accepts a fence device
                                or migration path that fails its test
+      --lsservices, --lsnodes, --getconf
+                               Show the configuration
+      --sync --activate        Activate the edits of this node
+
+Nodes:
+      --start, --stop          Start or stop this node, or the one of -h
+      --joinnode <node>=<bmc>  Check a host, and add it to the running cluster
+      --retirenode <node>      Drain, stop, remove and erase a node
+
+The whole cluster:
+      --setup <cluster> <node>=<bmc>...
+                               Install SSH keys, check the hosts and their BMCs,
+                               and create and start a cluster
+      --startall, --stopall    Start or stop all nodes
       --setwitness [<path>|none]
                                Give a running pair a witness, or move it
-      --bmc-user <user>, --password-file <file>, --dry-run
-                               Options of these four actions
-      --witness <path>|none    The shared directory, new file or block device for
-                               the witness of a new pair; default: a shared mount
-      --releasevm <name>       Take a VM out of the cluster and leave it running
-      --retirenode <node>      Drain, stop, remove and erase a node
       --savecluster <file>     Back up cluster.conf, the intent and the VM records
       --restorecluster <file>  Install a backup on all nodes of a stopped cluster
 
-See ccs(8) for all options, including --status.
+Options of --setup, --joinnode, --change and --setwitness:
+      --bmc-user <user>, --password-file <file>, --dry-run
+      --witness <path>|none    The shared directory, new file or block device for
+                               the witness of a new pair; default: a shared mount
 
 Examples:
       ccs --setup alpha node1=10.0.0.1 node2=10.0.0.2 --bmc-user fence
       ccs --addvm web --activate
       ccs --change vm:web recovery=relocate
+
+ccs --help | less shows the RHCS usage message, with all editing actions.
+Fangnetz uses SSH in place of ricci. See ccs(8).
 `

@@ -17,8 +17,6 @@ func TestHintsOnlyOnATerminal(t *testing.T) {
 		"--lsnodes --activate":              "Ignored --activate",
 		"--lsnodes -p x":                    "Ignored -p",
 		"--lsnodes --votes 2":               "Ignored --votes",
-		"-f file -h n2 --incversion":        "Ignored -h",
-		"-f file --addvm db --activate":     "Ignored --activate",
 		"-f file --incversion":              "No setting has changed",
 		"-f file --settotem join=60":        "has removed token",
 		"--addvm db":                        "vm:db added\nThe edit is not active yet",

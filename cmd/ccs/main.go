@@ -30,7 +30,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	home, _ := os.UserHomeDir() // only -b needs the home directory
-	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.AgentDir, runDir: filepath.Dir(wire.Socket)}
+	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), scripted: !getopt.Typed(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.AgentDir, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
 		return getopt.Run(&syncHelp, args, stdout, stderr, func(ctx context.Context, args []string) int { return c.runSync(ctx, args[1:]) })
@@ -43,6 +43,7 @@ type command struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	terminal       bool // stderr is a terminal
+	scripted       bool // a script runs the command, even if on a terminal
 	home           string
 	host           func(ctx context.Context, name string) (host, error)
 	q              request
@@ -84,7 +85,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 		err = c.q.checkNewer()
 	}
 	if err == nil {
-		c.noteIgnored()
+		err = c.noteIgnored()
 	}
 	for _, a := range actions {
 		switch {

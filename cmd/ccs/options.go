@@ -12,8 +12,9 @@ import (
 
 // request is the parsed command line. All actions share the operands.
 type request struct {
-	asked    map[string]string // maps an option's long name to its last argument
-	operands []string
+	asked      map[string]string // maps an option's long name to its last argument
+	operands   []string
+	overridden getopt.Slip
 }
 
 func (q request) has(option string) bool {
@@ -173,8 +174,9 @@ func (c *command) read(args []string) error {
 	for _, a := range actions {
 		longs = append(longs, getopt.Long{Name: a.name, Arg: a.arg, Newer: slices.Contains(newerActions, a.name)})
 	}
-	c.q = request{asked: map[string]string{}}
-	for opt, err := range getopt.ParseLong(args, "h:f:p:idbs", longs) {
+	const spec = "h:f:p:idbs"
+	c.q = request{asked: map[string]string{}, overridden: getopt.Overridden(getopt.ParseLong(args, spec, longs), "")}
+	for opt, err := range getopt.ParseLong(args, spec, longs) {
 		if err != nil {
 			return misused
 		}

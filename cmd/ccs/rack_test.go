@@ -183,6 +183,8 @@ func (r *rack) examine(name, question string) (string, error) {
 	}
 	a := setup.Answer{Addresses: map[string]netip.Addr{}, Host: cluster.Identity{GUID: r.guids[name]}}
 	switch {
+	case q.Corosync != "":
+		return "{}", nil
 	case q.BMC != nil && r.has("locks", q.BMC.Address):
 		if q.BMC.Cipher != setup.Ciphers[0] {
 			r.t.Error("a rejected password is sent with another cipher suite")

@@ -59,7 +59,7 @@ func there(conn *ssh.Conn, conf, socket string) *shellHost {
 			return ok && refusal.Reason == gossh.ConnectionFailed
 		},
 		shell: func(ctx context.Context, script, stdin string) (string, error) {
-			output, err := conn.Output(ctx, "sh -c "+ssh.Quote("echo "+begin+"; "+script), stdin)
+			output, err := conn.Output(ctx, ssh.Script("echo "+begin+"; "+script), stdin)
 			_, output, _ = strings.Cut(output, begin+"\n")
 			return output, err
 		},
@@ -96,7 +96,7 @@ func hold(ctx context.Context, conn *ssh.Conn, file string) (unlock func(), err 
 	}
 	stdout, err := s.StdoutPipe()
 	if err == nil {
-		err = s.Start("sh -c " + ssh.Quote(fmt.Sprintf("f=%s; s=%d; ", ssh.Quote(file), int(atomicfile.LockTime.Seconds()))+lockScript))
+		err = s.Start(ssh.Script(fmt.Sprintf("f=%s; s=%d; ", ssh.Quote(file), int(atomicfile.LockTime.Seconds())) + lockScript))
 	}
 	if err == nil {
 		late := time.AfterFunc(atomicfile.LockTime+fileTime, func() { s.Close() })
@@ -193,6 +193,9 @@ func (c *command) dial(ctx context.Context, names ...string) {
 		if u, ok := errors.AsType[*unreachable](found[i].err); ok {
 			fmt.Fprintf(c.stderr, "ccs: %v\n", u)
 			found[i].err = refuse("Unable to connect to %s, make sure the ricci server is started.", name)
+			if c.terminal && !c.scripted {
+				found[i].err = refuse("Unable to connect to %s; check that it is up and that root can log in over SSH.", name)
+			}
 		}
 		c.hosts[name] = found[i]
 	}

@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/getopt"
 )
 
 // check prints the problems in a file and whether the file can be activated. The checks cover the file itself
@@ -25,8 +26,30 @@ func (c *command) check(q options) int {
 		fmt.Fprintf(c.stdout, "%s: has errors and cannot be applied\n", file)
 		return 1
 	}
+	if q.has('t') && !c.try(q.ctx, file, text) {
+		fmt.Fprintf(c.stdout, "%s: has failed its test\n", file)
+		return 1
+	}
 	fmt.Fprintf(c.stdout, "%s: is valid\n", file)
+	if !q.has('t') && file != c.conf {
+		getopt.Hint(c.stderr, "Add --try to test changed fence devices and migration paths.")
+	}
 	return 0
+}
+
+// try has the members test what a configuration changes, as ccs --change does, and reports whether that works.
+func (c *command) try(ctx context.Context, file string, text []byte) bool {
+	tried, err := c.client.TryConfig(ctx, text)
+	if err != nil {
+		tried.Problems = []string{"cannot test the change: " + wire.SystemError(err)}
+	}
+	for _, problem := range tried.Problems {
+		fmt.Fprintf(c.stdout, "%s: error: %s\n", file, problem)
+	}
+	for _, doubt := range tried.Unproven {
+		fmt.Fprintf(c.stdout, "%s: warning: %s\n", file, doubt)
+	}
+	return len(tried.Problems) == 0
 }
 
 // findings prints one line per fault.

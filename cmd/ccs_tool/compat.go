@@ -120,7 +120,7 @@ func subcommands(f compatMode) []subcommand {
 		edit("addvm", "a:d:x:r:", "autostart:a domain:d exclusive:x recovery:r", "ax", 1, addvmHead, addvmTail, addVM),
 		edit("delvm", "", "", "", 1, name, "", del(vms)),
 		list("lsvm", lsVM),
-		subcommand{"check", "c:vh?", longs("c:", "configfile:c verbose:v help:h"), "", 0, "", checkUsage, (*command).check, 1},
+		subcommand{"check", "c:tvh?", longs("c:", "try:t configfile:c verbose:v help:h"), "", 0, "", checkUsage, (*command).check, 1},
 		subcommand{"diff", "c:h?", longs("c:", "configfile:c help:h"), "", 0, "", diffUsage, (*command).diff, 2},
 		subcommand{"history", "h?", longs("", "help:h"), "", 0, "", historyUsage, (*command).history, 1},
 		subcommand{"rollback", "nh?", longs("", "dry-run:n help:h"), "", 1, "", rollbackUsage, (*command).rollback, 1},

@@ -80,6 +80,8 @@ func (c *command) act(ctx context.Context, argv0 string, args []string) int {
 		return 0
 	case word == "update" && len(args) == 0, word == "upgrade" && c.compat.distributes && len(args) == 0:
 		return c.tooFew()
+	case word == "update" && getopt.Surplus(args, 1, "ccs_tool update FILE    # for a preview, use ccs_tool diff FILE").Refused(c.stderr, argv0):
+		return 1
 	case word == "update":
 		return c.update(ctx, args[0])
 	case word == "upgrade" && c.compat.distributes:

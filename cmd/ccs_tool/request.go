@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -76,7 +78,26 @@ func (c *command) subcommand(ctx context.Context, s subcommand, args []string) i
 	if len(q.operands) < s.least || strings.ContainsFunc(s.needs, func(letter rune) bool { return !q.has(byte(letter)) }) {
 		return c.wrong(s)
 	}
+	if s.slip(q, args).Refused(c.stderr, "ccs_tool") {
+		return 1
+	}
 	return s.run(c, q)
+}
+
+// slip returns what a subcommand would ignore, if it changes anything.
+func (s subcommand) slip(q options, args []string) getopt.Slip {
+	if strings.HasPrefix(s.name, "ls") || slices.Contains([]string{"check", "diff", "history"}, s.name) {
+		return getopt.Slip{}
+	}
+	overridden := getopt.Overridden(getopt.ParseLong(args, s.letters, s.long), "")
+	if takesMore := slices.Contains([]string{"addfence", "addfdomain", "addvm"}, s.name) || s.name == "addnode" && q.has('f'); takesMore {
+		return overridden
+	}
+	synopsis, _, _ := strings.Cut(strings.TrimPrefix(s.usage, "Usage: "), "\n")
+	if s.name == "addnode" {
+		synopsis = "ccs_tool addnode <nodename> [-f <fence device> <name>=<value>...]"
+	}
+	return cmp.Or(overridden, getopt.Surplus(q.operands, s.least, synopsis))
 }
 
 func (c *command) usage(s subcommand) int {

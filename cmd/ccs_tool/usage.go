@@ -192,6 +192,7 @@ eg:
 `
 
 const checkUsage = `Usage: ccs_tool check [options] [<file>]
+ -t --try           Test the fence devices and migration paths that change
  -v --verbose       Print advice on the file as well
  -c --configfile    Name of configuration file (/etc/cluster/cluster.conf)
 ` + helpUsage + `

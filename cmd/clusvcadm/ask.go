@@ -24,6 +24,14 @@ func (c *command) ask(ctx context.Context, q options) int {
 		q.service = known(st, q.service)
 	}
 	a := wire.Action{Verb: q.verb, Service: q.service, ByDomain: q.byDomain, DryRun: q.dryRun}
+	if q.verb == cluster.Migrate && q.target == nil {
+		node, err := c.bestTarget(ctx, st, q.service)
+		if err != nil {
+			fmt.Fprintf(c.stderr, "Cannot choose a target for %s: %s\n", q.service, wire.SystemError(err))
+			return 1
+		}
+		q.target = &node
+	}
 	name := ""
 	if q.target != nil {
 		m, ok := c.target(st, *q.target, q.whole())

@@ -32,7 +32,8 @@ var version = "unknown" // set by the linker
 // long lists the long options, which RHCS did not have.
 var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:",
 	"reboot::", "cancel-reboot", "if-needed", "stop-vms", "no-wait", "hook-timeout:", "boot-timeout:",
-	"hold:", "hold-timeout:", "move-disk:", "disk:", "to:", "bandwidth:", "reset:", "force-off:", "pause:", "resume:"}
+	"hold:", "hold-timeout:", "move-disk:", "disk:", "to:", "bandwidth:", "reset:", "force-off:", "pause:", "resume:",
+	"start:", "shutdown:", "stop:", "restart:", "relocate:", "migrate:", "enable:", "disable:", "freeze:", "unfreeze:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -62,6 +63,8 @@ type options struct {
 	dryRun   bool
 	force    bool
 	reboot   rebootOptions
+	// choosesTarget is set if a migration needs no target. In RHCS it did.
+	choosesTarget bool
 	// values holds the arguments of the options in valueOptions, and `command` the words after "--".
 	values  map[string]string
 	command []string
@@ -101,14 +104,17 @@ func (c *command) run(ctx context.Context, args []string) int {
 	program := filepath.Base(args[0])
 	if err := longOptionError(args[1:], c.compat.letters); err != nil {
 		fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
-		return c.usage(program)
+		return c.misused(program)
+	}
+	if findSlip(args[1:], c.compat.letters).Refused(c.stderr, program) {
+		return 1
 	}
 	q := options{dryRun: dryRun(args[1:], c.compat.letters), values: map[string]string{}, command: commandOf(args)}
 	var node *string // argument of --drain or --undrain
 	for opt, err := range getopt.Parse(args[1:], c.compat.letters, long...) {
 		if err != nil {
 			fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
-			return c.usage(program)
+			return c.misused(program)
 		}
 		if q.dryRun && (opt.Letter == 'l' || opt.Letter == 'u') {
 			fmt.Fprintf(c.stderr, "Cannot use '--dry-run' with '-%c'\n", opt.Letter)
@@ -134,7 +140,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 			q.verb, q.service = cluster.Verb(opt.Long), opt.Arg
 		}
 		q.reboot.take(opt)
-		switch opt.Letter {
+		switch opt = asLetter(opt); opt.Letter {
 		case 'm', 'n':
 			q.target = &opt.Arg
 		case 'F':
@@ -154,9 +160,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 			return c.usage(program)
 		}
 		if verb := cluster.VerbOfOption("-" + string(opt.Letter)); verb != "" {
-			if q.service != "" {
-				c.hint("Ignored the earlier action on %s: only the last action applies.", q.service)
-			}
+			q.choosesTarget = opt.Long != "" || getopt.Typed(c.stderr)
 			q.verb, q.service, q.bare = verb, fullName(opt.Arg), !strings.Contains(opt.Arg, ":")
 		}
 		if q.byDomain && q.target != nil {
@@ -167,21 +171,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	if q.verb == "" {
 		return c.usage(program)
 	}
-	c.noteIgnored(q)
 	return c.dispatch(ctx, q, node)
-}
-
-// noteIgnored names the arguments that have no effect, as in RHCS.
-func (c *command) noteIgnored(q options) {
-	if words := q.reboot.nodes; len(words) > 0 && !slices.Contains([]cluster.Verb{rebootVerb, cancelRebootVerb, holdVerb, moveDiskVerb}, q.verb) {
-		c.hint("Ignored %s: an action takes one name.", strings.Join(words, " "))
-	}
-	if info := q.verb.Info(); q.target != nil && info.Scope == cluster.ServiceScope && info.Verb != "" && !info.Target {
-		c.hint("Ignored the node %s: %s takes no target.", *q.target, info.Option)
-	}
-	if info := q.verb.Info(); q.byDomain && info.Scope == cluster.ServiceScope && q.verb != cluster.Enable {
-		c.hint("Ignored -F, which applies only to -e.")
-	}
 }
 
 // dispatch carries out the verb. node is the argument of --drain and --undrain.
@@ -222,7 +212,7 @@ func (c *command) dispatch(ctx context.Context, q options, node *string) int {
 		q.service, q.target = q.vm(), nil
 	case q.whole():
 		q.target = node
-	case q.verb == cluster.Migrate && q.target == nil:
+	case q.verb == cluster.Migrate && q.target == nil && !q.choosesTarget:
 		fmt.Fprintln(c.stdout, "Migration requires a target cluster member")
 		return 1
 	}
@@ -249,6 +239,15 @@ func longOptionError(args []string, letters string) error {
 		}
 	}
 	return nil
+}
+
+// misused follows the message about an invalid option. On a terminal, the usage would scroll that message away.
+func (c *command) misused(program string) int {
+	if getopt.IsTerminal(c.stdout) && getopt.Typed(c.stderr) {
+		fmt.Fprintf(c.stderr, "%s --help lists all options.\n", program)
+		return 1
+	}
+	return c.usage(program)
 }
 
 func (c *command) usage(program string) int {

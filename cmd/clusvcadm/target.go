@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -81,4 +84,18 @@ func shared(a, b string) int {
 		n++
 	}
 	return n
+}
+
+// bestTarget returns the node to which -r would move a service.
+func (c *command) bestTarget(ctx context.Context, st cluster.Status, service string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 4*c.timeout)
+	defer cancel()
+	answer, err := c.client.Act(ctx, wire.Action{Verb: cluster.Relocate, Service: service, DryRun: true})
+	switch {
+	case err != nil:
+		return "", err
+	case answer.Owner == 0 || answer.Owner == st.Service(service).Owner:
+		return "", fmt.Errorf("%s; name one with -m", cmp.Or(answer.Problem, answer.Result.String()))
+	}
+	return memberName(st, answer.Owner), nil
 }

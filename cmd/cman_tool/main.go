@@ -127,6 +127,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 		return c.die("all and dry-run are options of leave")
 	case q.all && (q.remove || q.dryRun):
 		return c.die("all cannot be combined with remove or dry-run")
+	case q.slip(getopt.Parse(args[1:], c.compat.letters)).Refused(c.stderr, c.name):
+		return 1
 	}
 	return c.act(ctx, q)
 }

@@ -36,6 +36,9 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 			return 1
 		}
 		node := words[0]
+		if getopt.Surplus(words, 1, "fence_ack_manual "+node).Refused(stderr, args[0]) {
+			return 1
+		}
 		fmt.Fprintf(stdout, warning, node)
 		if !absolutely(stdin, stderr) {
 			fmt.Fprintln(stdout, "Aborted.")

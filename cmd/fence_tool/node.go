@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/sys/getopt"
 )
 
 const nodeUsage = `Usage:
@@ -59,6 +60,12 @@ func (c *command) node(ctx context.Context, args []string) int {
 		q.Node = l.operands[0]
 	case q.Action != wire.FenceOn:
 		return c.fail("no node name specified")
+	}
+	for _, letter := range []byte("Sm") {
+		slip := getopt.Slip{Words: "-" + string(letter), Form: "fence_node -S [-m METHOD] NODE    # only queries; without -S and -m, it acts"}
+		if q.Action != wire.FenceStatus && l.has(letter) && slip.Refused(c.stderr, c.name) {
+			return 1
+		}
 	}
 	if c.old && !l.has('O') {
 		if st, err := c.client.Status(ctx); err == nil && !st.Quorate {

@@ -32,8 +32,9 @@ func main() { os.Exit(command{os.Stdin, os.Stdout, os.Stderr, new(qdisk.Scanner)
 func (c command) run(args []string) int {
 	return getopt.Run(&help, args, c.stdout, c.stderr, func(_ context.Context, args []string) int {
 		fmt.Fprint(c.stdout, "mkqdisk v3.1.8\n\n")
+		const letters = "Ldf:c:l:h"
 		given, value := map[byte]bool{}, map[byte]string{}
-		for o, err := range getopt.Parse(args[1:], "Ldf:c:l:h") {
+		for o, err := range getopt.Parse(args[1:], letters) {
 			if err != nil {
 				fmt.Fprintf(c.stderr, "mkqdisk: %v\n", err)
 				fmt.Fprintln(c.stdout, usage)
@@ -55,6 +56,9 @@ func (c command) run(args []string) int {
 			return 1
 		case value['c'] == "" || value['l'] == "":
 			fmt.Fprintln(c.stdout, "Both a device and a label are required")
+			return 1
+		case getopt.Slip{Words: value[0], Form: "mkqdisk -c DEVICE -l LABEL"}.Refused(c.stderr, args[0]),
+			getopt.Overridden(getopt.Parse(args[1:], letters), "").Refused(c.stderr, args[0]):
 			return 1
 		default:
 			if err := c.create(value['c'], value['l']); err != nil {

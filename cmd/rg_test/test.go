@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"syscall"
 
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/getopt"
 )
 
 // parse parses the file that args[0] names. On failure, it prints the error and returns false.
@@ -64,6 +66,13 @@ func (c *command) test(ctx context.Context, args []string, noop bool) int {
 	if len(args) > 1 {
 		if len(args) < 4 {
 			return 0
+		}
+		used := 4
+		if args[1] == "migrate" {
+			used = min(5, len(args))
+		}
+		if !noop && getopt.Surplus(args, used, "rg_test test "+strings.Join(args[:used], " ")).Refused(c.stderr, "rg_test") {
+			return 1
 		}
 		return c.operate(ctx, tree, args[1:], noop)
 	}

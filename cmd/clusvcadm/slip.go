@@ -1,0 +1,83 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/sys/getopt"
+)
+
+// wordOptions gives the actions of RHCS the names that luci has for them.
+var wordOptions = map[string]byte{"start": 'e', "shutdown": 'd', "stop": 's', "restart": 'R', "relocate": 'r', "migrate": 'M',
+	"enable": 'e', "disable": 'd', "freeze": 'Z', "unfreeze": 'U'}
+
+// asLetter adds its letter to an option that is one of wordOptions.
+func asLetter(opt getopt.Option) getopt.Option {
+	opt.Letter = cmp.Or(opt.Letter, wordOptions[opt.Long])
+	return opt
+}
+
+// spelled returns an option as it was typed.
+func spelled(opt getopt.Option) string {
+	if opt.Long != "" {
+		return strings.TrimSpace("--" + opt.Long + " " + opt.Arg)
+	}
+	return strings.TrimSpace("-" + string(opt.Letter) + " " + opt.Arg)
+}
+
+// longActions are the actions without a letter.
+var longActions = []string{"drain", "undrain", "maintenance", "rebalance", "sync", "abort", "console", "reboot", "cancel-reboot",
+	"hold", "move-disk", "reset", "force-off", "pause", "resume"}
+
+// findSlip returns the words that the action would ignore. It needs a pass of its own, because -l and -u take effect
+// before later words are parsed.
+func findSlip(args []string, letters string) getopt.Slip {
+	var actions, others []getopt.Option
+	var operands []string
+	for opt, err := range getopt.Parse(args, letters, long...) {
+		switch opt = asLetter(opt); {
+		case err != nil && len(actions) == 1 && strings.ContainsRune("lu", rune(actions[0].Letter)):
+			return getopt.Slip{Words: "an invalid option", Form: "clusvcadm " + spelled(actions[0])}
+		case err != nil:
+			return getopt.Slip{}
+		case opt.Letter == 0 && opt.Long == "":
+			operands = append(operands, opt.Arg)
+		case strings.ContainsRune("edsRrMZUcluS", rune(opt.Letter)) || slices.Contains(longActions, opt.Long):
+			actions = append(actions, opt)
+		case opt.Letter != 'q' && opt.Long != "dry-run":
+			others = append(others, opt)
+		}
+	}
+	actions = slices.CompactFunc(actions, func(a, b getopt.Option) bool { return a == b || a.Long == "reboot" && b.Long == "reboot" })
+	switch {
+	case len(actions) > 1:
+		return getopt.Slip{Words: "one of the actions", Form: "clusvcadm " + spelled(actions[0]) + "; clusvcadm " + spelled(actions[1])}
+	case len(actions) == 0 || actions[0].Letter == 'S':
+		return getopt.Slip{}
+	}
+	return cmp.Or(actionSlip(actions[0], others, operands), getopt.Overridden(getopt.Parse(args, letters, long...), "--reboot"))
+}
+
+func actionSlip(action getopt.Option, others []getopt.Option, operands []string) getopt.Slip {
+	form, locks := "clusvcadm "+spelled(action), action.Letter == 'l' || action.Letter == 'u'
+	takesTarget := strings.ContainsRune("erM", rune(action.Letter))
+	switch {
+	case slices.Contains([]string{"reboot", "cancel-reboot", "hold", "move-disk"}, action.Long):
+		return getopt.Slip{} // they check their words themselves
+	case locks:
+		form += "    # applies to the whole cluster; for one service, use -Z or -U"
+	case action.Long == "maintenance":
+		form += "    # applies to the whole cluster; for one node, use --drain or --undrain"
+	case takesTarget && len(operands) == 1 && !strings.Contains(operands[0], ":"):
+		form += " -m " + operands[0]
+	}
+	for _, opt := range others {
+		isTarget := opt.Letter == 'm' || opt.Letter == 'n'
+		if locks || isTarget && !takesTarget || opt.Letter == 'F' && action.Letter != 'e' {
+			operands = append(operands, spelled(opt))
+		}
+		takesTarget = takesTarget && !isTarget // only one
+	}
+	return getopt.Surplus(operands, 0, form)
+}
