@@ -124,7 +124,7 @@ bench-records: deps-demo build ## measure the replication of VM records
 	$(LAB_BENCH) '^BenchmarkIdle$$' -benchtime 3x
 bench-dlm: deps-demo build ## measure the answer to a fence request of DLM
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
-bench-luci: ## measure luci's pages
+bench-luci: build ## measure luci's pages
 	go test ./internal/web/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
 bench-scale: ## measure the resource manager on large clusters
 	go test ./internal/core/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x -count 3
@@ -142,7 +142,7 @@ startup: ## compare the run time of clustat with that of an empty Go program
 
 .PHONY: pictures
 pictures: ## regenerate the documentation's screenshots
-	go test -count 1 -run '^TestPictures$$' ./internal/web/luci -shots $(CURDIR)/docs/pictures -only trouble,trouble-phone,vms,service,drain,review,unfenced
+	go test -count 1 -run 'Pictures$$' ./internal/web/luci -shots $(CURDIR)/docs/pictures -only trouble,failover,failover-phone,vms,service,drain,review,unfenced
 
 # install keeps an existing configuration. Debian's fence_ack_manual is renamed.
 LAYOUT   := $(if $(wildcard /etc/redhat-release /etc/pam.d/password-auth),redhat,debian)
@@ -218,7 +218,12 @@ PACKAGED = $(shell contrib/packages/version.sh package $(RELEASE))
 .PHONY: deb rpm
 deb rpm: export SOURCE_DATE_EPOCH := $(shell contrib/packages/version.sh time)
 packages: $(if $(shell command -v dpkg-deb),deb) rpm ## build an .rpm in dist/, and on Debian a .deb; ARCH=arm64 cross-builds
-deb: build ## build only the .deb
+# A package contains Go's standard library, and so needs its security fixes.
+GO_PATCH ?= $(shell sed -n 's/^toolchain //p' go.mod)
+.PHONY: current-go
+current-go:
+	@printf '%s\n' $(GO_PATCH) "$$(go env GOVERSION)" | sort -CV || { echo "packages need $(GO_PATCH) or later; if your Go has backported fixes, set GO_PATCH=go1" >&2; exit 1; }
+deb: current-go build ## build only the .deb
 	rm -rf $(DIST)/deb $(DIST)/*.deb
 	umask 022 && $(MAKE) -s -o build install LAYOUT=debian DESTDIR=$(DIST)/deb
 	install -D -m 755 -t $(DIST)/deb/DEBIAN contrib/packages/deb/p*
@@ -226,7 +231,7 @@ deb: build ## build only the .deb
 	cd $(DIST)/deb && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles && find usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums
 	dpkg-deb -Zzstd -z3 --root-owner-group --build $(DIST)/deb $(DIST)
 	rm -rf $(DIST)/deb
-rpm: build ## build only the .rpm
+rpm: current-go build ## build only the .rpm
 	rm -rf $(DIST)/rpm $(DIST)/*.rpm
 	rpmbuild --quiet -bb --build-in-place $(if $(CROSS),--target aarch64) --define 'released $(PACKAGED)' --define 'programs $(BIN)' \
 		--define '_topdir $(CURDIR)/$(DIST)/rpm' --define '_rpmdir $(CURDIR)/$(DIST)' \

@@ -2,6 +2,8 @@ module fangnetz
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	github.com/antchfx/xpath v1.3.9
 	github.com/beevik/etree v1.8.1
