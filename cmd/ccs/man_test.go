@@ -34,7 +34,7 @@ func TestOptionsAreTheSameEverywhere(t *testing.T) {
 	}
 	left := []string{"activate", "addunfenceinst", "noenable", "nodisable", "nounfence", "listdomains", "status"}
 	for _, name := range want {
-		if !strings.Contains(usage+additions, "--"+name) && !slices.Contains(left, name) {
+		if !strings.Contains(usage+overview, "--"+name) && !slices.Contains(left, name) {
 			t.Errorf("the usage does not have --%s", name)
 		}
 	}

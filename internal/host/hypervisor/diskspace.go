@@ -20,7 +20,7 @@ const measureTime = 20 * time.Second
 // allocation of the top image, and only the check during the copy covers the rest.
 func requiredSpace(ctx context.Context, source sourceDisk) uint64 {
 	disk := source.disk()
-	if disk.Type != "file" {
+	if disk.Type != "file" && disk.Type != "block" {
 		return cmp.Or(source.allocation, source.size)
 	}
 	ctx, cancel := withLimit(ctx, measureTime)
