@@ -17,6 +17,13 @@ type blockedThread struct {
 	switches string // the count of voluntary context switches, which grows whenever the thread sleeps anew
 }
 
+// wokenOnce returns the thread's next sleep. Linux wakes a thread that waits for a block device after half of
+// hung_task_timeout_secs, which is each minute, although its request has not completed.
+func (t blockedThread) wokenOnce() blockedThread {
+	n, _ := strconv.Atoi(t.switches)
+	return blockedThread{t.id, strconv.Itoa(n + 1)}
+}
+
 // diskCalls are the system calls that QEMU uses only for disks.
 var diskCalls = []int{unix.SYS_PREAD64, unix.SYS_PWRITE64, unix.SYS_PREADV, unix.SYS_PWRITEV, unix.SYS_PREADV2, unix.SYS_PWRITEV2,
 	unix.SYS_FDATASYNC, unix.SYS_FSYNC, unix.SYS_FALLOCATE, unix.SYS_IO_SUBMIT}

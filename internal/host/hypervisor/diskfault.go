@@ -52,11 +52,25 @@ type diskWatch struct {
 // diskSample is the result of one look at a VM's disk requests.
 type diskSample struct {
 	threads []blockedThread // the ones that were blocked first, for as long as any of them is
+	stalled bool            // they have been blocked for more than one sample
 	disks   []diskCount     // nil if libvirt did not answer
 	silent  []string        // targets of the hidden disks that have completed nothing since they became silent
 	blocked bool            // QEMU's monitor
 	counted time.Time       // when `disks` was read
 	worked  time.Time       // the guest has completed a request after this time
+}
+
+// stillBlocked returns the threads that wait for the same request as in the previous sample.
+func (s diskSample) stillBlocked(before diskSample) (still []blockedThread) {
+	standsStill := s.disks == nil || slices.ContainsFunc(s.disks, func(d diskCount) bool { return slices.Contains(before.disks, d) })
+	for _, t := range before.threads {
+		if slices.Contains(s.threads, t) {
+			still = append(still, t)
+		} else if before.stalled && standsStill && slices.Contains(s.threads, t.wokenOnce()) {
+			still = append(still, t.wokenOnce())
+		}
+	}
+	return still
 }
 
 // diskCount is the number of requests that a disk has completed.
@@ -129,12 +143,7 @@ func (w *diskWatch) judge(name string, s diskSample, reported cluster.Fault, now
 	if !sampled && reported == cluster.FaultErrors && len(errors) == 0 {
 		errors[everyDisk] = now
 	}
-	var still []blockedThread
-	for _, t := range s.threads {
-		if slices.Contains(before.threads, t) {
-			still = append(still, t)
-		}
-	}
+	still := s.stillBlocked(before)
 	worked := map[string]bool{}
 	for _, d := range s.disks {
 		i := slices.IndexFunc(before.disks, func(o diskCount) bool { return o.target == d.target })
@@ -150,7 +159,7 @@ func (w *diskWatch) judge(name string, s diskSample, reported cluster.Fault, now
 		outdated := now.Sub(at) > errorMemory && reported != cluster.FaultErrors
 		return outdated || worked[alias] && now.Sub(at) > errorTime
 	})
-	if len(still) > 0 {
+	if s.stalled = len(still) > 0; s.stalled {
 		s.threads = still
 	}
 	if s.counted, s.worked = now, before.worked; worked[everyDisk] {

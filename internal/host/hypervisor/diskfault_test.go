@@ -33,6 +33,8 @@ func TestJudgeDiskRequests(t *testing.T) {
 		"slow": {"", []step{{threads(first), "", ""}, {threads(again), "", ""}}},
 		"the oldest request completes": {"", []step{{threads(first), "", ""}, {threads(first, other), "", cluster.FaultStalled},
 			{threads(other), "", ""}}},
+		"the kernel wakes a waiting thread": {"", []step{{threads(first), "", ""}, {threads(first), "", cluster.FaultStalled},
+			{threads(again), "", cluster.FaultStalled}, {diskSample{threads: []blockedThread{again.wokenOnce()}, disks: counts(false, 2, 2).disks}, "", ""}}},
 		"blocked monitor": {"", []step{{diskSample{blocked: true}, "", cluster.FaultStalled}}},
 		"full":            {"", []step{{counts(false, 1, 1), "enospc", ""}}},
 		"the guest gives up one disk": {"", []step{{counts(false, 1, 1), "eio", cluster.FaultErrors},
