@@ -87,8 +87,11 @@ func (q request) operandSlip(asked []action) getopt.Slip {
 		form = "ccs -h " + ignored[0] + " --" + strings.TrimSuffix(name, "all")
 	case name == "addfailoverdomain":
 		form += " [restricted] [ordered] [nofailback]"
-	case q.has("activate"):
-		form += " --activate"
+	}
+	for _, option := range []string{"activate", "noenable", "nodisable", "backup", "nodeid", "votes", "witness"} {
+		if q.has(option) {
+			form += strings.TrimRight(" --"+option+" "+q.asked[option], " ")
+		}
 	}
 	return getopt.Surplus(ignored, 0, form)
 }

@@ -11,6 +11,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -106,7 +107,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 		fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
 		return c.misused(program)
 	}
-	if findSlip(args[1:], c.compat.letters).Refused(c.stderr, program) {
+	if cmp.Or(missingDash(args[1:]), findSlip(args[1:], c.compat.letters)).Refused(c.stderr, program) {
 		return 1
 	}
 	q := options{dryRun: dryRun(args[1:], c.compat.letters), values: map[string]string{}, command: commandOf(args)}

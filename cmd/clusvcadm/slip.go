@@ -33,12 +33,16 @@ var longActions = []string{"drain", "undrain", "maintenance", "rebalance", "sync
 // findSlip returns the words that the action would ignore. It needs a pass of its own, because -l and -u take effect
 // before later words are parsed.
 func findSlip(args []string, letters string) getopt.Slip {
+	program := "clusvcadm "
+	if dryRun(args, letters) {
+		program += "--dry-run "
+	}
 	var actions, others []getopt.Option
 	var operands []string
 	for opt, err := range getopt.Parse(args, letters, long...) {
 		switch opt = asLetter(opt); {
 		case err != nil && len(actions) == 1 && strings.ContainsRune("lu", rune(actions[0].Letter)):
-			return getopt.Slip{Words: "an invalid option", Form: "clusvcadm " + spelled(actions[0])}
+			return getopt.Slip{Words: "an invalid option", Form: program + spelled(actions[0])}
 		case err != nil:
 			return getopt.Slip{}
 		case opt.Letter == 0 && opt.Long == "":
@@ -52,16 +56,26 @@ func findSlip(args []string, letters string) getopt.Slip {
 	actions = slices.CompactFunc(actions, func(a, b getopt.Option) bool { return a == b || a.Long == "reboot" && b.Long == "reboot" })
 	switch {
 	case len(actions) > 1:
-		return getopt.Slip{Words: "one of the actions", Form: "clusvcadm " + spelled(actions[0]) + "; clusvcadm " + spelled(actions[1])}
+		return getopt.Slip{Words: "one of the actions", Form: program + spelled(actions[0]) + "; " + program + spelled(actions[1])}
 	case len(actions) == 0 || actions[0].Letter == 'S':
 		return getopt.Slip{}
 	}
-	return cmp.Or(actionSlip(actions[0], others, operands), getopt.Overridden(getopt.Parse(args, letters, long...), "--reboot"))
+	return cmp.Or(actionSlip(program, actions[0], others, operands), getopt.Overridden(getopt.Parse(args, letters, long...), "--reboot"))
 }
 
-func actionSlip(action getopt.Option, others []getopt.Option, operands []string) getopt.Slip {
-	form, locks := "clusvcadm "+spelled(action), action.Letter == 'l' || action.Letter == 'u'
+func actionSlip(program string, action getopt.Option, others []getopt.Option, operands []string) getopt.Slip {
+	form, locks := program+spelled(action), action.Letter == 'l' || action.Letter == 'u'
 	takesTarget := strings.ContainsRune("erM", rune(action.Letter))
+	var ignored []string
+	for _, opt := range others {
+		isTarget := opt.Letter == 'm' || opt.Letter == 'n'
+		if locks || isTarget && !takesTarget || opt.Letter == 'F' && action.Letter != 'e' {
+			ignored = append(ignored, spelled(opt))
+		} else {
+			form += " " + spelled(opt)
+		}
+		takesTarget = takesTarget && !isTarget // only one
+	}
 	switch {
 	case slices.Contains([]string{"reboot", "cancel-reboot", "hold", "move-disk"}, action.Long):
 		return getopt.Slip{} // they check their words themselves
@@ -69,15 +83,22 @@ func actionSlip(action getopt.Option, others []getopt.Option, operands []string)
 		form += "    # applies to the whole cluster; for one service, use -Z or -U"
 	case action.Long == "maintenance":
 		form += "    # applies to the whole cluster; for one node, use --drain or --undrain"
-	case takesTarget && len(operands) == 1 && !strings.Contains(operands[0], ":"):
-		form += " -m " + operands[0]
+	case takesTarget && len(others) == 0 && len(operands) == 1 && !strings.Contains(operands[0], ":"):
+		form += " -m " + operands[0] + "    # if that is a node; each service needs its own command"
 	}
-	for _, opt := range others {
-		isTarget := opt.Letter == 'm' || opt.Letter == 'n'
-		if locks || isTarget && !takesTarget || opt.Letter == 'F' && action.Letter != 'e' {
-			operands = append(operands, spelled(opt))
+	return getopt.Surplus(append(operands, ignored...), 0, form)
+}
+
+// missingDash returns the slip of a long option with one dash, or of a first word without any.
+func missingDash(args []string) getopt.Slip {
+	for i, word := range args {
+		name, dashed := strings.CutPrefix(word, "-")
+		if word == "--" {
+			break
 		}
-		takesTarget = takesTarget && !isTarget // only one
+		if isLong := slices.ContainsFunc(long, func(l string) bool { return strings.TrimRight(l, ":") == name }); isLong && (dashed || i == 0) {
+			return getopt.Slip{Words: word, Form: "clusvcadm " + strings.Join(slices.Concat(args[:i], []string{"--" + name}, args[i+1:]), " ")}
+		}
 	}
-	return getopt.Surplus(operands, 0, form)
+	return getopt.Slip{}
 }

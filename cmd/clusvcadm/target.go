@@ -95,7 +95,7 @@ func (c *command) bestTarget(ctx context.Context, st cluster.Status, service str
 	case err != nil:
 		return "", err
 	case answer.Owner == 0 || answer.Owner == st.Service(service).Owner:
-		return "", fmt.Errorf("%s; name one with -m", cmp.Or(answer.Problem, answer.Result.String()))
+		return "", errors.New(cmp.Or(answer.Problem, answer.Result.String()))
 	}
 	return memberName(st, answer.Owner), nil
 }

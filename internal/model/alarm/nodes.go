@@ -59,7 +59,8 @@ func (l *lister) nodes() {
 			a = l.addNode(NodeNotMember, m.Name, "the cmand of "+m.Name+" is not a member")
 		}
 		if a != nil {
-			a.Explained = !l.Quorate && m.Online
+			joining := l.Manager.MemberRefusal == cluster.NoQuorum // this node does not know the members yet
+			a.Explained = m.Online && (!l.Quorate || joining && !m.Local)
 			a.plannedIf(l.awayByPlan(m.ID))
 		}
 	}

@@ -3,7 +3,9 @@ package vmrecord
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
@@ -32,6 +34,9 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 	}
 	if forget.Storage { // the administrator has looked at this node's devices, and not at the holder's
 		k.learnDevices(ctx, *svc, &c.Record)
+		if err := k.checkNoWitness(ctx, *svc, c.Storage); err != nil {
+			return nil, err
+		}
 	}
 	if id != Current {
 		if err := checkRestorable(svc.Name, c.Record); err != nil {
@@ -41,6 +46,20 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 	// Clear the inode numbers and birth times of the UEFI and TPM files, so that the next start overwrites
 	// these files even on the node from which they were recorded.
 	return c.withoutIdentity().Encode()
+}
+
+// checkNoWitness returns an error if a name of the VM's disks leads to the quorum disk on this node.
+func (k Keeper) checkNoWitness(ctx context.Context, svc conf.Service, storage StorageMap) error {
+	if k.Conf == nil || k.Conf.QuorumDisk == nil || !strings.HasPrefix(k.Conf.QuorumDisk.Device, "/dev/") {
+		return nil
+	}
+	witness, _ := k.Host.Locate(ctx, svc, k.Conf.QuorumDisk.Device) // an unknown identity overlaps nothing
+	for _, image := range slices.Sorted(maps.Keys(storage)) {
+		if witness.Device.Overlaps(storage[image].Device) {
+			return fmt.Errorf("on this node, %s is the cluster's witness or quorum disk; name the disk as in /dev/disk/by-id", image)
+		}
+	}
+	return nil
 }
 
 // checkRestorable returns an error if r.Definition has another VM's name, or would start the VM on other

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/term"
@@ -25,13 +26,24 @@ func Hint(w io.Writer, format string, args ...any) {
 	}
 }
 
-// Typed reports whether a person has typed the command: stderr is a terminal, and the parent is no shell script.
+// wrappers are programs that only run another command.
+var wrappers = []string{"timeout", "xargs", "sudo", "flock", "time", "find", "runuser", "su"}
+
+// Typed reports whether a person has typed the command: stderr is a terminal, and the caller is no shell script.
 func Typed(stderr io.Writer) bool {
 	if !IsTerminal(stderr) {
 		return false
 	}
-	parent, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", os.Getppid())) // an unreadable parent is no known script
-	return !runsScript(strings.Split(strings.TrimSuffix(string(parent), "\x00"), "\x00"))
+	for pid := strconv.Itoa(os.Getppid()); ; {
+		line, _ := os.ReadFile("/proc/" + pid + "/cmdline") // an unreadable process is no known script
+		argv := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
+		if !slices.Contains(wrappers, filepath.Base(argv[0])) {
+			return !runsScript(argv)
+		}
+		status, _ := os.ReadFile("/proc/" + pid + "/status")
+		_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
+		pid, _, _ = strings.Cut(rest, "\n")
+	}
 }
 
 // runsScript reports whether a command line is that of an interpreter with a script file.

@@ -60,7 +60,9 @@ sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,;
 				t.Fatal("the interrupted backup succeeded")
 			}
 		}
+		shell(t, p.host1, backup)
 		interrupt("TERM")
+		run(t, p.host1, "ls", saved+"/hda.full.data")
 		wantFailure(t, p.host1, "virsh backup-dumpxml web")
 		interrupt("KILL")
 		awaitStatus(t, p.host2, "the command of its hold has ended, but a backup is running")

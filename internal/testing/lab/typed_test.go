@@ -23,6 +23,8 @@ func TestTypedCommands(t *testing.T) {
 		"ccs -f file --addvm db --activate":      "without --activate",
 		"ccs -f file -h host2 --incversion":      "without -h",
 		"clusvcadm --maintenance on host2":       "--drain",
+		"clusvcadm -d web db --dry-run":          "clusvcadm --dry-run -d web",
+		"clusvcadm -M web -dry-run":              "clusvcadm -M web --dry-run",
 		"clusvcadm -l vm:web":                    "use -Z",
 		"clusvcadm -r web host2":                 "-r web -m host2",
 		"clusvcadm -d web -m host2":              "clusvcadm -d web",
@@ -38,7 +40,7 @@ func TestTypedCommands(t *testing.T) {
 	wantOutput(t, p.host1, state, before)
 	wantOutput(t, p.host1, typed("clusvcadm -M web"), "to "+p.host2.ClusterName(), "Success")
 	wantFailure(t, p.host1, "clusvcadm -M vm:web", "requires a target")
-	wantOutput(t, p.host1, "echo 'clusvcadm -d web surplus; true' >/root/old; "+typed("sh /root/old"), "Success")
+	wantOutput(t, p.host1, "echo 'timeout --foreground 60 clusvcadm -d web surplus; true' >/root/old; "+typed("sh /root/old"), "Success")
 	wantOutput(t, p.host1, typed("clustat"), "vm:web is disabled: root@", "clusvcadm -e vm:web")
 	wantFailure(t, p.host1, "sed 's/version=\"1\"/version=\"2\"/; s/"+PowerPassword+"/wrong/' "+confFile+" | ccs_tool check --try -", "has failed its test")
 }
