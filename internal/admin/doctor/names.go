@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"fangnetz/internal/host/ring"
+	"fangnetz/internal/host/ringrules"
 
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
@@ -88,7 +88,7 @@ func (h *host) locate(ctx context.Context, name string) (netip.Addr, error) {
 			}
 		}
 	}
-	return ring.Choose(candidates)[name], nil
+	return ringrules.Choose(candidates)[name], nil
 }
 
 func (h *host) usableAddresses(ctx context.Context, name string) (usable []netip.Addr, err error) {

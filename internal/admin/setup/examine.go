@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/host/ring"
+	"fangnetz/internal/host/ringrules"
 
 	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/host/audit"
@@ -117,8 +117,8 @@ func Examine(ctx context.Context, q Question) Answer {
 }
 
 func otherCorosync(runDir string) (a Answer) {
-	pid, _ := proc.Daemon{LockFile: ring.LockFile}.PID() // cmand reports an unreadable lock when it starts
-	if pid != 0 && !proc.HasArgument(pid, filepath.Join(runDir, ring.ConfName)) {
+	pid, _ := proc.Daemon{LockFile: ringrules.LockFile}.PID() // cmand reports an unreadable lock when it starts
+	if pid != 0 && !proc.HasArgument(pid, filepath.Join(runDir, ringrules.ConfName)) {
 		a.Problems = []string{fmt.Sprintf("another corosync runs as process %d, so the host may be a node of a Pacemaker or Proxmox cluster; if it is not, run systemctl disable --now corosync", pid)}
 	}
 	return a
@@ -151,7 +151,7 @@ func (a *Answer) resolve(ctx context.Context, names []string) {
 			candidates[names[i]] = usable
 		}
 	}
-	a.Addresses = ring.Choose(candidates)
+	a.Addresses = ringrules.Choose(candidates)
 }
 
 func dial(ctx context.Context, name string) error {

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"fangnetz/internal/host/ring"
+	"fangnetz/internal/host/ringrules"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/proc"
@@ -45,7 +45,7 @@ const (
 	stopTime = 5 * time.Second
 )
 
-func (o Options) conf() string { return filepath.Join(o.RunDir, ring.ConfName) }
+func (o Options) conf() string { return filepath.Join(o.RunDir, ringrules.ConfName) }
 func (o Options) key() string  { return filepath.Join(o.RunDir, "authkey") }
 
 // LostError means that corosync exited or stopped responding. The node is then not a member, even if the

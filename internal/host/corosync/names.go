@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/host/ring"
+	"fangnetz/internal/host/ringrules"
 )
 
 // resolver resolves a node's host name to addresses.
@@ -104,7 +104,7 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 			candidates[name] = []netip.Addr{a}
 		}
 	}
-	return ring.Choose(candidates), failed
+	return ringrules.Choose(candidates), failed
 }
 
 // usable filters and sorts the addresses found for name. If the previous address is still among them, only

@@ -9,14 +9,14 @@ import (
 	"runtime"
 	"strings"
 
-	"fangnetz/internal/host/ring"
+	"fangnetz/internal/host/ringrules"
 
 	"fangnetz/internal/model/timing"
 	"fangnetz/internal/sys/proc"
 )
 
 // lockFile is the file that corosync keeps locked while it runs. The path is compiled into corosync.
-const lockFile = ring.LockFile
+const lockFile = ringrules.LockFile
 
 // fewCPUs is the CPU count up to which corosync gets no real-time priority. It could occupy nearly all of
 // those CPUs: in a storm of join messages, its main thread and knet's sending and receiving threads are all

@@ -1,5 +1,5 @@
-// Package ring holds the rules of package corosync that set-up and the doctor also need. It links no C library.
-package ring
+// Package ringrules holds the rules of package corosync that set-up and the doctor also need. It links no C library.
+package ringrules
 
 import (
 	"cmp"
