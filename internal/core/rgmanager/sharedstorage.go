@@ -67,6 +67,7 @@ func (e DLMFenceRequested) String() string {
 }
 
 func (m *Manager) storageChanged(ev StorageChanged) {
+	m.endMerge()
 	if m.node(ev.Node).isMember() && m.setStorageReport(ev.Node, ev.Storage) {
 		m.storageStateChanged(ev.Node)
 	}
@@ -197,8 +198,20 @@ func (m *Manager) markMerged(joined, wasOnline cluster.NodeIDs) {
 // Merged reports whether DLM needs a member fenced, because of a healed partition. That ends if no other member has
 // the lockspaces any more.
 func (m *Manager) Merged(id cluster.NodeID) bool {
-	keeps := func(n *node) bool { return n.Online && !n.Shared.Merged && len(n.Shared.Report.Lockspaces) > 0 }
-	return m.node(id).Shared.Merged && m.anyNode(keeps)
+	return m.node(id).Shared.Merged && m.anyNode((*node).keepsLockspaces)
+}
+
+func (n *node) keepsLockspaces() bool {
+	return n.Online && !n.Shared.Merged && len(n.Shared.Report.Lockspaces) > 0
+}
+
+// endMerge makes that end final, because a node that starts DLM afterwards joins the lockspaces of the survivor.
+func (m *Manager) endMerge() {
+	if !m.anyNode((*node).keepsLockspaces) {
+		for _, n := range m.allNodes {
+			n.Shared.Merged = false
+		}
+	}
 }
 
 // canSpare reports whether the other members keep quorum if a node is evicted. After an outage of the network, DLM

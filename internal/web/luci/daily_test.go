@@ -151,7 +151,7 @@ func (w workday) clusterActions() {
 	w.fits("node")
 	for on, off := range map[string]string{"lock": "unlock", "maintenance-on": "maintenance-off"} {
 		w.act("/", "", on)
-		w.sees("#protection", "cannot restart")
+		w.sees("#protection", "At risk if a node fails")
 		w.act("/", "", off)
 		w.sees("#well", "healthy")
 	}
@@ -180,7 +180,7 @@ func (w workday) addVM() {
 	w.press("button.do")
 	w.runsOn("erp", 2)
 	w.open("/")
-	w.sees("#protection", "vm:erp cannot restart: it needs 48 GiB and "+longName(3)+" has 24 GiB free.")
+	w.sees("#said", "vm:erp cannot restart: it needs 48 GiB and "+longName(3)+" has 24 GiB free.")
 	w.sees("#well", "not protected")
 	w.fits("unprotected")
 	w.open(link("/node", "name", longName(2)))
