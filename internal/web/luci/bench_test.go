@@ -74,6 +74,13 @@ func BenchmarkStatusPage(b *testing.B) {
 	}
 	c.Write(strings.Replace(config, `token="3000"`, `token="30000"`, 1)+"</rm></cluster>", 1, 2, 3)
 	c.Start(1, 2, 3)
+	for n := 100; n <= vms; n += 100 { // in steps, because all starts can take longer than one wait
+		waitFor(b, func() bool {
+			time.Sleep(time.Second)
+			st, _ := c.Node(1).Status(b.Context())
+			return len(slices.DeleteFunc(st.Services, func(s cluster.Service) bool { return s.State != cluster.Started })) >= n
+		})
+	}
 	l := inFrontOf(b, c, wire.Configure)
 	user := l.as(b, "root")
 	measure := func(state, sign string, times int) {
