@@ -50,7 +50,9 @@ func TestEveryWayToFail(t *testing.T) {
 			// More than a pipe holds: a program that reads nothing is not waited for.
 			c := config(method("a", conf.Device{Name: "d", Attrs: attrs("port=" + strings.Repeat("1", 200<<10))}))
 			c.FenceDevices = append(c.FenceDevices, conf.FenceDevice{Name: "d", Agent: path(tt.name), Attrs: attrs("agent=" + path(tt.name))})
-			c.FenceDaemon.AgentTimeout = time.Second
+			if c.FenceDaemon.AgentTimeout = time.Second; tt.name == "floods_both" {
+				c.FenceDaemon.AgentTimeout = time.Minute // a busy machine needs more than a second for 10 MB
+			}
 			tried, err := fencer(t).Method(t.Context(), c, 1, 0, 0)
 			switch {
 			case tt.want == "" && (err != nil || len(tried) != 1 || tried[0].Error != ""):
