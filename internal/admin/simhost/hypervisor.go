@@ -216,6 +216,7 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 		delete(h.Defined, name)
 		to.TPM[name], to.Images[name] = h.TPM[name], h.Images[name]
 		delete(h.TPM, name)
+		delete(to.Incoming, name) // that QEMU now runs the guest
 		to.Begin(name, *r)
 	})
 	return how == Cleanly, err
