@@ -1,8 +1,12 @@
 package doctor
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 func TestSharedStorageFindings(t *testing.T) {
@@ -27,5 +31,23 @@ func TestSharedStorageFindings(t *testing.T) {
 		if len(found) != min(len(want), 1) || want != "" && !strings.Contains(found[0].Text+found[0].Command, want) {
 			t.Errorf("want %q, found %+v", want, found)
 		}
+	}
+}
+
+// `cmand doctor --local` has no alarms, so this check must report the storage itself.
+func TestUnavailableStorageIsALocalWarning(t *testing.T) {
+	unavailable := func(reason string) *cluster.Storage {
+		return &cluster.Storage{State: cluster.StorageUnavailable, Reason: reason}
+	}
+	h := Host{Conf: &conf.Config{}, Node: &conf.Node{Name: "node1"}, Root: t.TempDir(), Status: func(context.Context) (cluster.Status, error) {
+		return cluster.Status{Members: []cluster.Member{{Local: true, Storage: unavailable("no dlm_controld")}, {Storage: unavailable("no lvmlockd")}}}, nil
+	}}
+	out := notes{host: h}
+	err := lockManager(t.Context(), &host{Host: h}, &out)
+	if err != nil || len(out.found) != 1 {
+		t.Fatalf("got %v, %v; want one finding", out.found, err)
+	}
+	if f := out.found[0]; f.Severity != cluster.FoundWarning || !strings.Contains(f.Text, "no dlm_controld") {
+		t.Errorf("got %v; want a warning with this node's reason", f)
 	}
 }
