@@ -32,3 +32,17 @@ func TestQuorumNamesTheLocalProblem(t *testing.T) {
 		t.Errorf("findings = %s, want %q as the only cause", got, problem)
 	}
 }
+
+func TestUnusedQuorumDisk(t *testing.T) {
+	for _, voting := range []bool{false, true} {
+		device := cluster.QuorumDevice{Kind: cluster.DeviceDisk, Voting: voting, Problem: "no device", Disk: &cluster.DiskStatus{Unused: true}}
+		h := Host{Conf: &conf.Config{}, Node: &conf.Node{Name: "a"}}
+		h.Status = func(context.Context) (cluster.Status, error) {
+			return cluster.Status{Quorate: true, Device: &device}, nil
+		}
+		got := examine(t.Context(), h, []check{{"quorum", localAlarms}}, time.Minute).Findings
+		if len(got) != 1 || got[0].Severity != cluster.FoundWarning || !strings.Contains(got[0].Action, "two_node applies") {
+			t.Errorf("voting = %v: %v; want one warning that two_node applies", voting, got)
+		}
+	}
+}

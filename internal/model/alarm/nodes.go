@@ -121,8 +121,12 @@ func (l *lister) quorumDevice() {
 		return a
 	}
 	switch {
-	case !d.Voting && d.Disk != nil && d.Disk.Unused:
-		a := add(DeviceOffline, title+" does not vote, and has never worked on this node: "+d.Problem)
+	case d.Disk != nil && d.Disk.Unused:
+		code, state := DeviceOffline, " does not vote"
+		if d.Voting { // the node casts the vote in its place
+			code, state = DeviceFault, " has a fault"
+		}
+		a := add(code, title+state+", and has never worked on this node: "+d.Problem)
 		a.Action, a.Command = "Remove <quorumd>, or provide the disk. Until then, two_node applies and fencing decides a split.", "mkqdisk -L"
 		return
 	case !d.Voting:
