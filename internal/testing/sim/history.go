@@ -106,10 +106,17 @@ type acknowledgement struct {
 	service string
 	tpm     int
 	at      time.Duration
+	late    bool // a member was slow to store its serial
 }
 
 // stampDelay is the time within which a quorate cmand must tell qdiskd of an acknowledged record.
 const stampDelay = 2 * time.Second
+
+// withholdsEvents reports whether a host's cmand waits for a ring, or for the write of its epoch.
+func (h *host) withholdsEvents() bool {
+	persists := func(t *op) bool { _, is := t.task.Action.(local.Persist); return is }
+	return h.proc != nil && (h.ring == nil || h.ring.torn || slices.ContainsFunc(h.proc.tasks, persists))
+}
 
 // noteWitnessed notes which records must have left a trace in a heartbeat that the host has written.
 func (h *host) noteWitnessed(began time.Duration) {
@@ -120,9 +127,12 @@ func (h *host) noteWitnessed(began time.Duration) {
 		}
 		return o.proc != nil && (slices.ContainsFunc(o.proc.tasks, writes) || o.How("store", "") != simhost.Works)
 	}
-	if slices.ContainsFunc(h.s.hosts, storesLate) { // the stamp has only what all members have stored
-		for i := range h.s.unwitnessed {
-			h.s.unwitnessed[i].at = h.s.uptime()
+	// The stamp has only what all members have confirmed. A late confirmation, or the departure of its sender, also
+	// needs a ring and a stored epoch.
+	late := slices.ContainsFunc(h.s.hosts, storesLate)
+	for i := range h.s.unwitnessed {
+		if a := &h.s.unwitnessed[i]; late || a.late && slices.ContainsFunc(h.s.hosts, (*host).withholdsEvents) {
+			a.at, a.late = h.s.uptime(), true
 		}
 	}
 	if h.proc == nil || !h.proc.hasQuorum() {
@@ -245,8 +255,8 @@ func (s *Sim) anyDiskReplaced() bool {
 // forgetOverwritten forgets what a replaced disk has destroyed before a witness knew of it.
 func (s *Sim) forgetOverwritten() {
 	s.unwitnessed = slices.DeleteFunc(s.unwitnessed, func(a acknowledgement) bool { return s.newestStoredTPM(a.service) < a.tpm })
-	maps.DeleteFunc(s.pushed, func(version int, _ string) bool {
-		return s.exempt(i5Restore, subject{stored: func(d disk) bool { return versionOf(d.conf) >= version }})
+	maps.DeleteFunc(s.pushed, func(version int, text string) bool {
+		return s.exempt(i5Restore, subject{stored: func(d disk) bool { return versionOf(d.conf) > version || d.conf == text }})
 	})
 	for _, w := range s.requests.ordered {
 		lifted := map[cluster.Verb]func(disk) bool{

@@ -78,3 +78,16 @@ func (s *Sim) endFork(at location) {
 	s.acknowledgedTPM[name], s.witnessed[name] = min(s.acknowledgedTPM[name], h.TPM[name]), min(s.witnessed[name], h.TPM[name])
 	s.world.Written[name] = min(s.world.Written[name], s.world.Content[h.ImageOf(name)])
 }
+
+// noteAdoptedWrites follows the end of a manual copy that has outlived the original. The cluster has adopted it, so
+// its image has the latest write, even if the original had moved to another image.
+func (s *Sim) noteAdoptedWrites(at location) {
+	h, name := s.host(at.node), at.service
+	behind := s.world.Content[h.ImageOf(name)] < s.world.Written[name]
+	if !behind || !s.disturbed(tampering, name) || h.proc == nil || !h.proc.hasQuorum() {
+		return
+	}
+	if svc := h.proc.core.Manager().Services[name]; svc != nil && svc.Owner == h.ID {
+		h.WriteDisk(name)
+	}
+}

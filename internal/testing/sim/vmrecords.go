@@ -103,7 +103,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 		if !s.exempt(i13Acknowledged, subject{host: p.h, manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
 			if tpm > s.acknowledgedTPM[name] {
 				s.acknowledgedTPM[name] = tpm
-				s.unwitnessed = append(s.unwitnessed, acknowledgement{name, tpm, s.uptime()})
+				s.unwitnessed = append(s.unwitnessed, acknowledgement{service: name, tpm: tpm, at: s.uptime()})
 			}
 		}
 	}
