@@ -111,6 +111,8 @@ func (m *Manager) DiskSwitchObstacle(name string) string {
 		return reason.New(whyInMaintenance).String()
 	case !m.RecordDurable(name):
 		return "not all members have stored the VM record; see clusvcadm --sync " + name
+	case len(m.Services[name].DuplicateOn) > 1:
+		return "the VM is active on several nodes"
 	}
 	return ""
 }

@@ -75,8 +75,13 @@ func (m *Manager) IsNews(ev Impaired) bool {
 	return known.Fault != ev.Fault || known.Active != ev.Active
 }
 
-// Fault returns the fault that the owner of a VM has reported.
-func (m *Manager) Fault(name string) cluster.Fault { return m.Services[name].Impairment.Fault }
+// Fault returns the fault that the owner of a VM has reported. A VM that has left cluster.conf has none.
+func (m *Manager) Fault(name string) cluster.Fault {
+	if s := m.Services[name]; s != nil {
+		return s.Impairment.Fault
+	}
+	return ""
+}
 
 // ownerFault reports whether storage or an uplink that a VM needs has failed on the VM's owner.
 func (m *Manager) ownerFault(s *service) bool {
