@@ -62,6 +62,7 @@ func (m *Manager) membership(ev View) {
 	}
 	if len(left)+len(joined) > 0 {
 		m.Tracker.MembersChanged(m.epochView(), left, ev.Latest)
+		m.stampUnconfirmedSerial(left)
 	}
 	if m.quorumView().ProvesByRoster() && len(joined) > 0 {
 		// Start a new revision of the Intent. By confirming it, a node proves that it has stored the new
@@ -123,7 +124,9 @@ func (m *Manager) changes(ev View, hung bool) (left, joined []cluster.NodeID) {
 		n.Restarting = n.Restarting && n.Online
 		if n.isMember() && (!up || member.Incarnation != n.Incarnation) {
 			left = append(left, id)
-			clean := n.State == released || reasons[id] == cluster.LeftCleanly
+			// Without quorum, a node is released before it has stopped its services.
+			emptied := n.State == released && (n.hasReported() || m.protocol < featureCleanExit)
+			clean := emptied || reasons[id] == cluster.LeftCleanly
 			idle := n.hasReported() && !m.busy(id) || len(m.mayRunOn(id)) == 0 && !m.inMaintenance()
 			if !up && clean && idle && !n.evicted() {
 				planned := n.leaves()

@@ -23,6 +23,7 @@ const (
 	featureServices         = 14 // retries, readiness and fault_fencing cover <service>s, and a reboot clears a failed stop
 	featureDisks            = 14 // kept locks, common disks, refusals before a restart, and interrupted holds
 	featureUnready          = 14 // a guest is still probed after its ready_timeout
+	featureCleanExit        = 14 // a node that has not reported its services is down only after a clean exit
 	featureEarlyDuplicate   = 14 // two copies on members are reported while another node awaits fencing
 )
 

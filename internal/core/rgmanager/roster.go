@@ -21,6 +21,18 @@ func (m *Manager) CountsAsComplete(id cluster.NodeID) bool {
 	return m.Tracker.CountsAsComplete(m.quorumView(), id)
 }
 
+// lagUnstamped reports whether the quorum disk has yet to show that a member lacks a change. If all members exited
+// now, that one could continue alone.
+func (m *Manager) lagUnstamped() bool {
+	lags := func(id cluster.NodeID) bool {
+		if m.CountsAsComplete(id) {
+			return m.missingRecords(id).Obtainable
+		}
+		return m.Roster.Of(id) == epoch.Lagging && m.AwaitsDiskEpoch()
+	}
+	return m.protocol >= featureReadStamp && m.WritesEpochStamp() && slices.ContainsFunc(m.nodesWhere((*node).isMember), lags)
+}
+
 // quorumView is like Manager.epochView, but omits the per-node facts. That makes it cheap enough for the
 // queries that run after every event.
 func (m *Manager) quorumView() epoch.View {

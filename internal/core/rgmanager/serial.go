@@ -11,7 +11,7 @@ import (
 // A change that all nodes store begins no epoch, so the epochs cannot reveal a node that is later restored from a
 // disk image. The quorum disk therefore also holds the Revision.Serial that the nodes have stored with their Intent.
 // A change of a VM record raises that serial too. It leaves state.Revision alone, so that no reply waits for the
-// additional write, and a node that fails before that write has missed nothing.
+// additional write.
 
 // RevisionToStore returns the revision under which the members store the Intent.
 func (m *Manager) RevisionToStore() Revision {
@@ -29,6 +29,18 @@ func (m *Manager) nextSerial() Time { return max(m.RevisionToStore().Serial+1, m
 func (m *Manager) raiseSerial(serial Time) {
 	if m.WritesEpochStamp() {
 		m.RaisedSerial = max(m.RaisedSerial, serial)
+	}
+}
+
+// stampUnconfirmedSerial counts a change as missed by the nodes that have left without confirming its serial. That
+// serial could otherwise not reach the quorum disk until they return, and a restore would go unnoticed.
+func (m *Manager) stampUnconfirmedSerial(left cluster.NodeIDs) {
+	unconfirmed := func(id cluster.NodeID) bool {
+		n := m.node(id)
+		return !n.isMember() && n.Stored.Serial < m.RevisionToStore().Serial
+	}
+	if m.protocol >= featureReadStamp && m.anyNode((*node).stays) && slices.ContainsFunc(left, unconfirmed) {
+		m.Tracker.StateChanged(m.epochView())
 	}
 }
 

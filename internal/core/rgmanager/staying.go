@@ -26,7 +26,7 @@ func (m *Manager) mayExit(id cluster.NodeID) bool {
 		n.CatchUpBy = 0
 		return false
 	}
-	if m.awaitsWithdrawal() {
+	if m.awaitsWithdrawal() || m.lagUnstamped() {
 		if n.CatchUpBy = cmp.Or(n.CatchUpBy, m.Now+catchUpTime.Milliseconds()); m.Now < n.CatchUpBy {
 			return false
 		}
