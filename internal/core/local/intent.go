@@ -3,6 +3,7 @@ package local
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -64,6 +65,8 @@ type intentStore struct {
 
 	nodeStates    rgmanager.NodeStates // that of the latest write
 	nodeStatesDue bool                 // the manager's attendance may differ from it
+
+	outageLimits map[cluster.NodeID]int64 // those of the latest write; a limit can end without a new revision
 }
 
 // heldReply is a successful reply that waits until enough nodes have stored a revision of the intent.
@@ -142,11 +145,13 @@ func (c *Core) syncIntent() {
 	}
 	next := rgmanager.IntentStored{Node: c.local, Incarnation: m.Incarnation(c.local), Revision: m.RevisionToStore()}
 	retry := !store.retryAt.IsZero() && !c.now.Before(store.retryAt)
-	if next == store.latest && !retry && !c.nodeStatesChanged() {
+	unchanged := next == store.latest && maps.Equal(store.outageLimits, m.OutageLimits)
+	if unchanged && !retry && !c.nodeStatesChanged() {
 		return
 	}
 	saved := SavedIntent{Format: IntentFormat, Cluster: c.Conf().Name, BootID: c.self.BootID, Intent: m.Intent(), NodeStates: m.NodeStates()}
 	store.nodeStates, store.nodeStatesDue = saved.NodeStates, false
+	store.outageLimits = saved.OutageLimits
 	c.replica.SetNodeStates(saved.NodeStates)
 	store.confirms = next != store.latest || retry
 	store.latest, store.writing = next, true

@@ -73,6 +73,7 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	ringTimer:      {fenceClaimed},
 	outliveTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
 	absenceTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
+	outageTimer:    {down},
 	evacuateTimer:  {leaving, released},
 	busyLeaveTimer: {leaving},
 	departTimer:    {ready, leaving},
@@ -148,7 +149,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 		n.Victim = victim{Since: m.Now}
 	}
 	if to == down {
-		m.endOutageLimit(id)
+		m.expireOutageLimit(id)
 	}
 	m.cancelEviction(id)
 	n.Restarting = n.Restarting && to != down && !to.victim()

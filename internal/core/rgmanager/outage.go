@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -75,6 +76,16 @@ func (m *Manager) outageAccepted(ev OutageAccepted) {
 	m.intentChanged()
 }
 
+// expireOutageLimit ends the limit of a node that goes down. A member has left in order. Any other node would still
+// use its limit if its power-off was false, so that time must pass first.
+func (m *Manager) expireOutageLimit(id cluster.NodeID) {
+	if m.node(id).isMember() {
+		m.endOutageLimit(id)
+	} else if m.OutageLimit(id) > 0 {
+		m.startTimer(m.outageWait(id), outageTimer, id)
+	}
+}
+
 // endOutageLimit spares a later quorum the wait for a node that is down. It starts no new revision, because that node
 // would then have missed a change.
 func (m *Manager) endOutageLimit(id cluster.NodeID) {
@@ -86,6 +97,7 @@ func (m *Manager) endOutageLimit(id cluster.NodeID) {
 // dropOutageLimits prepares the state for protocol 13, which cannot wait for a limit. The watchdog of an absent node
 // that has one no longer counts.
 func (m *Manager) dropOutageLimits() {
+	maps.DeleteFunc(m.Timers, func(_ uint64, w *timer) bool { return w.Purpose == outageTimer })
 	for id, n := range m.allNodes {
 		if m.OutageLimit(id) > 0 && !n.isMember() && !n.down() {
 			n.Watchdog = 0

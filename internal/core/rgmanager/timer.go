@@ -52,6 +52,7 @@ const (
 	ringTimer        purpose = "ring"     // deadline to leave the membership after an agent reported success
 	outliveTimer     purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
 	absenceTimer     purpose = "absence"  // Timeouts.Absence, counted from the loss of the node
+	outageTimer      purpose = "outage"   // time for which a fenced node keeps its entry in OutageLimits
 	unfenceTimer     purpose = "unfence"  // pause before the node retries unfencing
 	departTimer      purpose = "depart"   // pause before a leaving node is asked again which services it runs
 	doubtTimer       purpose = "doubt"    // pause before the node is asked again about unknown service states
@@ -173,6 +174,8 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.checkFenceNode(w.Node)
 	case outliveTimer:
 		m.outlived(w.Node)
+	case outageTimer:
+		m.endOutageLimit(w.Node)
 	case unfenceTimer:
 		m.unfenceAgain(w.Node)
 	case settleTimer:
