@@ -83,6 +83,19 @@ func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 	return voters
 }
 
+// awaitsAbsentRecord reports whether a member must not yet publish what its libvirt has of a stopped VM. A majority
+// cannot detect its own restore, so that state could win against the newer record of a node that is still booting.
+// The VM waits for that node or its fencing anyway.
+func (m *Manager) awaitsAbsentRecord(s *service, id cluster.NodeID) bool {
+	if s.State != cluster.Uninitialized || m.conf.DisjointQuorums() || m.protocol < featureReadStamp {
+		return false
+	}
+	runsHere := m.node(id).hasReported() && s.MayRun.Has(id)
+	absent := func(id cluster.NodeID) bool { return !m.node(id).isMember() }
+	hasRun := m.VMRecords[s.name].Version.Term > 0
+	return hasRun && !runsHere && slices.ContainsFunc(s.MayRun, absent)
+}
+
 // closeBranches forgets which VM records the previous quorum changed, so that a new quorum compares its
 // members' records again.
 func (st *state) closeBranches() {
@@ -169,6 +182,11 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		supersedes := len(r.Stored) > 0 || wentBack
 		if isNews && rolledBack && supersedes && r.Problem == "" {
 			m.renumber(s.name, r.Version.Term, 0, len(r.Stored) > 0)
+			s.DefinedOn = 0
+		}
+		// A node that failed before its first generation cannot show that its libvirt has not been restored since.
+		unpublished := s.DefinedOn == ev.Node && r.Version.Holder != ev.Node && len(r.Stored) > 0
+		if unpublished && m.node(ev.Node).Rebooted && r.Problem == "" {
 			s.DefinedOn = 0
 		}
 	}

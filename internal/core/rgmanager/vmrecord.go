@@ -81,7 +81,7 @@ func (m *Manager) holder(name string) cluster.NodeID {
 // another node.
 func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole, bool) {
 	s := m.Services[name]
-	if s == nil || !m.Quorate {
+	if s == nil || !m.Quorate || m.awaitsAbsentRecord(s, id) {
 		return cluster.RecordRole{}, false
 	}
 	if !m.node(id).isMember() || m.AwaitsInventory(id) || slices.ContainsFunc(s.MayRun, m.AwaitsInventory) {
