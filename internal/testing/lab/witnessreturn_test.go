@@ -85,7 +85,7 @@ func TestWitnessReturns(t *testing.T) {
 		if n := guest.checkHistory(t); n != boots {
 			t.Fatal("the outdated node has started the guest")
 		}
-		awaitMatch(t, p.host1, "CRITICAL .*vm:vm1 is blocked: "+p.host2.ClusterName()+" ran the cluster more recently", "clustat", "--check")
+		awaitMatch(t, p.host1, "CRITICAL .*no quorum: "+p.host2.ClusterName()+" ran the cluster more recently.* incidents=1;", "clustat", "--check")
 	})
 	p.step(t, "the node that made the snapshot continues on it", func(t *testing.T) {
 		returns(t, p.host2)
