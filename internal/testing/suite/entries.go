@@ -58,7 +58,8 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("vm tutorial bookworm", "bookworm", tutorial),
 		stockEntry("vm storage bookworm", "bookworm", documents+"storage.md"),
 		stockEntry("vm multipath", "bookworm", "-watchdog "+documents+"writer.md "+documents+"multipath.md"),
-		rollbackEntry(),
+		previousReleaseEntry("container upgrade", "-watchdog", "upgrade.md"),
+		previousReleaseEntry("container rollback", "", "rollback.md"),
 		manualEntry("container production", "production.md"),
 		manualEntry("container tasks", "tasks.md"),
 		stockEntry("vm tutorial trixie", "trixie", tutorial),
@@ -167,8 +168,9 @@ func stockEntry(name, release, arguments string) entry {
 	}
 }
 
-func rollbackEntry() entry {
-	e := stockEntry("container rollback", "bookworm", "-containers -volumes=witness,web,db "+documents+"writer.md "+documents+"rollback.md")
+// previousReleaseEntry follows a document that also installs the package of the previous release.
+func previousReleaseEntry(name, options, document string) entry {
+	e := stockEntry(name, "bookworm", "-containers -volumes=witness,web,db "+options+" "+documents+"writer.md "+documents+document)
 	e.setup = append(e.setup, "testdata/previous/package dist/previous")
 	return e
 }
