@@ -107,7 +107,8 @@ func (s *Sim) sampleFaults() {
 }
 
 // noteFaults records the faults that a host and its guests have now. Storage counts only if a guest suffers from it.
-// The absence of a cmand that has left on purpose is not a fault.
+// The absence of a cmand that has left on purpose is not a fault, unless it was isolated in maintenance mode:
+// the others then miss that node, and the administrator has it fenced by ending the mode.
 func (s *Sim) noteFaults(h *host) {
 	p := h.proc
 	absent := p == nil || p.stalledUntil > s.now || h.ring == nil || h.ring.torn
@@ -115,7 +116,8 @@ func (s *Sim) noteFaults(h *host) {
 	minority := !absent && s.set.expected > 0 && !h.listed.conf.HasNodeMajority(h.ring.ids())
 	lacksQuorum := absent || !p.quorate || minority
 	impaired := h.hangs > s.now || h.cut || h.Muted() || h.slow > 0 || h.outlastedLoneLease()
-	fault := impaired || lacksQuorum && !h.unguarded()
+	excused := h.unguarded() && !h.leftIsolated
+	fault := impaired || lacksQuorum && !excused
 	for _, o := range s.hosts {
 		met := meeting{o.ID, h.ID, o.Boots}
 		if o.ring != nil && o.ring == h.ring {

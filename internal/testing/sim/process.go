@@ -345,7 +345,7 @@ func (p *process) end(err error) {
 	}
 	left := errors.Is(err, local.ErrLeft)
 	if left {
-		h.disk.record.Clean = true
+		h.disk.record.Clean, h.leftIsolated = true, h.disarmed && !p.hasQuorum()
 	} else {
 		for _, o := range p.tasks {
 			o.cancel()
