@@ -130,8 +130,9 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 		return noRemedy, 0
 	}
 	on, r := s.MayRun[0], noRemedy
-	switch stopFailed := s.State == cluster.Failed && s.StoppedBy != stop && s.StoppedBy != disable; {
-	case stopFailed:
+	requested := s.StoppedBy == stop || s.StoppedBy == disable || s.StoppedBy == remove && m.protocol >= featureFailedRemoval
+	switch {
+	case s.State == cluster.Failed && !requested:
 		r = fenceOwner
 	case s.State != cluster.Started || s.Impairment.Fault == cluster.FaultFull:
 	case m.trapped(s):

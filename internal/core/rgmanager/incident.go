@@ -81,14 +81,14 @@ func (m *Manager) shouldRun(s *service) bool {
 }
 
 // noteStopper records in StoppedBy why a finished job left the service without an owner: a stop request, a
-// failed disable, or a recovery.
+// failed disable or removal, or a recovery.
 func (m *Manager) noteStopper(s *service, j *job) {
 	if j.Kind == locateOnly {
 		return
 	}
 	s.StoppedBy = ""
-	failedDisable := j.Kind == disable && s.State == cluster.Failed
-	requested := j.Kind == stop && j.Request != nil || failedDisable
+	takesOut := j.Kind == disable || j.Kind == remove && m.protocol >= featureFailedRemoval
+	requested := j.Kind == stop && j.Request != nil || takesOut && s.State == cluster.Failed
 	if s.Owner == 0 && (requested || j.Kind == recovery) {
 		s.StoppedBy = j.Kind
 	}

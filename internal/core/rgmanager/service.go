@@ -82,7 +82,7 @@ type observed struct {
 	// DiskMove is the latest disk move. It is replaced, and never modified.
 	DiskMove *cluster.DiskMove `json:",omitempty"`
 	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,
-	// "recover" if a recovery left the service stopped, and "disable" if the stop of clusvcadm -d failed.
+	// "recover" if a recovery left the service stopped, and "disable" or "remove" if the stop of such a job failed.
 	StoppedBy kind `json:",omitempty"`
 
 	// MayRun holds every node that may be running the service. The service starts on a node
