@@ -106,7 +106,8 @@ type acknowledgement struct {
 	service string
 	tpm     int
 	at      time.Duration
-	late    bool // a member was slow to store its serial
+	members cluster.NodeIDs // of the quorum that acknowledged it
+	late    bool            // a member was slow to store its serial
 }
 
 // stampDelay is the time within which a quorate cmand must tell qdiskd of an acknowledged record.
@@ -138,11 +139,15 @@ func (h *host) noteWitnessed(began time.Duration) {
 	if h.proc == nil || !h.proc.hasQuorum() {
 		return
 	}
-	for s := h.s; len(s.unwitnessed) > 0 && s.unwitnessed[0].at+stampDelay <= began; s.unwitnessed = s.unwitnessed[1:] {
-		if a := s.unwitnessed[0]; !h.diskReplaced || h.storedTPM(a.service) >= a.tpm {
-			s.witnessed[a.service] = a.tpm
+	h.s.unwitnessed = slices.DeleteFunc(h.s.unwitnessed, func(a acknowledgement) bool {
+		// A node that wakes from a hang still believes in its former quorum, and knows nothing of later records.
+		stored := h.storedTPM(a.service) >= a.tpm
+		traced := a.at+stampDelay <= began && (stored || a.members.Has(h.ID))
+		if traced && (stored || !h.diskReplaced) {
+			h.s.witnessed[a.service] = a.tpm
 		}
-	}
+		return traced
+	})
 }
 
 // reviveSettings follows a restore that has overwritten the last copy of an unfreeze or unlock.

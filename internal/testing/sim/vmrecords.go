@@ -103,7 +103,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 		if !s.exempt(i13Acknowledged, subject{host: p.h, manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
 			if tpm > s.acknowledgedTPM[name] {
 				s.acknowledgedTPM[name] = tpm
-				s.unwitnessed = append(s.unwitnessed, acknowledgement{service: name, tpm: tpm, at: s.uptime()})
+				s.unwitnessed = append(s.unwitnessed, acknowledgement{service: name, tpm: tpm, at: s.uptime(), members: p.core.Members()})
 			}
 		}
 	}
@@ -183,8 +183,9 @@ func (s *Sim) checkRecordKept(p *process, name string) {
 	s.forgetLostImage(p.h, name)
 	acknowledged, kept := s.acknowledgedTPM[name], s.newestStoredTPM(name)
 	_, stale := p.core.Manager().Unwatched[name]
-	if waits := stale && len(s.runsOn(name)) == 0; acknowledged == 0 || waits {
-		return // checkRecordAtStart applies when the wait for the holder ends
+	waits := len(s.runsOn(name)) == 0 && (stale || s.recordLost(p.core.Manager(), name))
+	if acknowledged == 0 || waits {
+		return // checkRecordAtStart applies when the wait for the record ends
 	}
 	for _, id := range s.runsOn(name) { // a running VM counts, unless virsh has started it without a TPM
 		kept = cmp.Or(s.host(id).TPM[name], kept)
