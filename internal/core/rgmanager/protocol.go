@@ -71,5 +71,9 @@ func (m *Manager) speak(protocol int) {
 		for _, n := range m.allNodes {
 			n.Brought, n.Restored, n.Rebooted = 0, false, false
 		}
+		for name, r := range m.VMRecords {
+			r.HolderLacks = false
+			m.VMRecords[name] = r
+		}
 	}
 }

@@ -180,9 +180,14 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		rolledBack := lacksIt && (s.Owner != holder || lostIt || holder == ev.Node && m.node(holder).Rebooted)
 		wentBack := lostIt && !ev.Stored[s.name].IsZero()
 		supersedes := len(r.Stored) > 0 || wentBack
-		if isNews && rolledBack && supersedes && r.Problem == "" {
+		switch {
+		case !isNews || !rolledBack || r.Problem != "":
+		case supersedes:
 			m.renumber(s.name, r.Version.Term, 0, len(r.Stored) > 0)
 			s.DefinedOn = 0
+		case r.Version.Holder == holder && m.protocol >= featureReadStamp:
+			r.HolderLacks = true
+			m.VMRecords[s.name] = r
 		}
 		// A node that failed before its first generation cannot show that its libvirt has not been restored since.
 		unpublished := s.DefinedOn == ev.Node && r.Version.Holder != ev.Node && len(r.Stored) > 0
@@ -196,6 +201,23 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		if m.Services[name] == nil && lostIt && len(r.Stored) > 0 && m.protocol >= featureReadStamp {
 			m.renumber(name, r.Version.Term, 0, true)
 		}
+	}
+}
+
+// supersedeHolder applies the rule of Manager.inventoryReported to a report that has come after the holder's
+// inventory. A holder that has begun to run the VM again stays the holder.
+func (m *Manager) supersedeHolder(name string) {
+	r, s := m.VMRecords[name], m.Services[name]
+	if !r.HolderLacks || len(r.Stored) == 0 {
+		return
+	}
+	r.HolderLacks = false
+	m.VMRecords[name] = r
+	holder := r.Version.Holder
+	idle := s != nil && m.holder(name) == holder && s.Owner != holder
+	if idle && !r.Stored.Has(holder) && r.Problem == "" {
+		m.renumber(name, r.Version.Term, 0, true)
+		s.DefinedOn = 0
 	}
 }
 
@@ -216,6 +238,7 @@ func (m *Manager) storedGeneration(name string, id cluster.NodeID) uint64 {
 func (m *Manager) renumber(name string, term uint64, holder cluster.NodeID, obtainable bool) {
 	r := m.VMRecords[name]
 	r.Version.Term, r.Version.Holder, r.Stored, r.Renumbered = term, holder, nil, obtainable
+	r.HolderLacks = false
 	r.Version.Generation++
 	m.VMRecords[name] = r
 	m.do(StoreRecords{Records: []RecordData{{Service: name, Version: r.Version}}})

@@ -24,6 +24,8 @@ type vmRecord struct {
 	Renumbered bool `json:",omitempty"`
 	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
 	HolderHad uint64 `json:",omitempty"`
+	// HolderLacks is set if the holder has joined without this version, and no other node has reported it yet.
+	HolderLacks bool `json:",omitempty" since:"14"`
 }
 
 // recordKey is the public key of one cmand process.
@@ -235,6 +237,9 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
 			m.recordStored(name, ev.Node, ev.Stored[name])
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
+		m.supersedeHolder(name)
 	}
 	if len(ev.Sent) > 0 {
 		m.do(StoreRecords{Records: ev.Sent, Resent: true})
