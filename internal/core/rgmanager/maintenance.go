@@ -116,7 +116,18 @@ func (m *Manager) switchMaintenance(r Request) {
 		return
 	}
 	m.Maintenance.Disarmed = slices.Clone(m.nodeIDs()) // include offline nodes, which may join later
+	if m.protocol >= featureDisarm {
+		m.Tracker.Stamp(m.quorumView()) // a restored node would rely on the watchdogs
+	}
 	m.intentChanged()
+}
+
+// awaitsDisarmedStamp reports whether the quorum disk has yet to show that the members have stored Disarmed. A disk
+// that votes for no member is not waited for, because its failure can be the reason for the maintenance.
+func (m *Manager) awaitsDisarmedStamp() bool {
+	entering := m.Switch.Request.Verb == cluster.MaintenanceOn && !m.Maintenance.On
+	votes := m.anyNode(func(n *node) bool { return n.isMember() && !n.DeviceLost })
+	return entering && votes && m.AwaitsDiskEpoch() && m.protocol >= featureDisarm
 }
 
 func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
@@ -215,7 +226,7 @@ func (m *Manager) advanceMaintenance() {
 		}
 	}
 	switch sw := m.Switch; {
-	case sw == nil || len(sw.Unconfirmed) > 0 || len(m.unstored()) > 0:
+	case sw == nil || len(sw.Unconfirmed) > 0 || len(m.unstored()) > 0 || m.awaitsDisarmedStamp():
 	case sw.Probing:
 		m.endSwitch(cluster.Success, m.awaitedFencing())
 	case m.Maintenance.On: // the members disarm themselves at this step
@@ -260,6 +271,10 @@ func (m *Manager) interruptSwitch(cause string) {
 
 func (m *Manager) switchTimedOut() {
 	late := m.unstored()
+	if len(late) == 0 && m.awaitsDisarmedStamp() {
+		m.interruptSwitch("timed out waiting for the quorum disk or witness")
+		return
+	}
 	if len(late) == 0 {
 		late = m.Switch.Unconfirmed
 	}
