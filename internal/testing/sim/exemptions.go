@@ -437,7 +437,7 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "untraceable-restore", from: []check{i13Start},
-		reason: "A restored node lacks only records that were acknowledged later than 2 s before the last quorate heartbeat on the witness.",
+		reason: "A restored node lacks only records that were acknowledged later than 2 s before the last quorate heartbeat on the witness, or its quorum has formed by the rules of release 0.6.",
 		ends:   "when the peer joins, or the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool {
 			untraceable := s.set.hasWitness() && s.untraceable[c.service] == s.acknowledgedTPM[c.service]
