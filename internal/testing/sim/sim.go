@@ -207,7 +207,7 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 func (s *Sim) convalesce() (quietSince int64) {
 	healed := s.now + healTime
 	for s.endsWhenWhole && s.now < healed && s.broken == nil {
-		if s.run(s.now + 1000); s.allRuns() {
+		if s.run(s.now + 1000); s.allRuns() && s.even() { // an event on its way can make more work
 			return s.now - calm
 		}
 	}

@@ -139,10 +139,7 @@ func (s *Sim) allRuns() bool {
 	}
 	m := p.core.Manager()
 	st := m.Status(p.h.ID)
-	hasWork := func(h *host) bool {
-		return h.proc.core.Manager().AwaitsInventory(h.ID) || len(h.outdatedCopies()) > 0 || h.proc.awaitsReply()
-	}
-	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && hasWork(h) }) {
+	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && (len(h.outdatedCopies()) > 0 || h.proc.awaitsReply()) }) {
 		return false
 	}
 	return !slices.ContainsFunc(st.Services, func(svc cluster.Service) bool {
