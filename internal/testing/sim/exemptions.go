@@ -467,7 +467,7 @@ var exemptions = []exemption{
 		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
 	}, {
 		name: "image-name-overwritten", from: []check{i19Restore},
-		reason: "A restored backup overwrote the last record that named a moved disk, and no witness shows a lost record.",
+		reason: "A restore or a wipe destroyed the last record that named a moved disk, and no witness shows a lost record.",
 		ends:   "at the guest's next write",
 		applies: func(s *Sim, c subject) bool {
 			return s.recordedWrites()[c.service] < c.write && s.newestStoredTPM(c.service) >= s.witnessed[c.service]

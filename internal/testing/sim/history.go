@@ -79,8 +79,8 @@ func (s *Sim) recordedWrites() map[string]int {
 	return writes
 }
 
-// forgetImages forgets the writes to the images that no record names since a restore. `before` is the result of
-// recordedWrites before that restore.
+// forgetImages forgets the writes to the images that no record names since a restore or a wipe. `before` is the result
+// of recordedWrites before that event.
 func (s *Sim) forgetImages(before map[string]int) {
 	for name, write := range before {
 		if s.exempt(i19Restore, subject{service: name, write: write}) {

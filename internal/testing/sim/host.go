@@ -164,12 +164,14 @@ func (h *host) kill() {
 // wipe takes from a host that is off what it remembers; cluster.conf comes
 // from an old backup.
 func (h *host) wipe(conf string) {
+	recorded := h.s.recordedWrites()
 	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.StoredClaim{}
 	h.disk.intent = local.SavedIntent{}
 	clear(h.disk.vmRecords)
 	h.diskReplaced = true
 	h.witness.paired = ""
 	h.s.forgetOverwritten()
+	h.s.forgetImages(recorded)
 }
 
 // newWorld is what runs on the hosts, with all that it tells the checks.
