@@ -151,6 +151,9 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	if to == down {
 		m.expireOutageLimit(id)
 	}
+	if to == down || to == ready {
+		n.FormerOutageLimit = 0
+	}
 	m.cancelEviction(id)
 	n.Restarting = n.Restarting && to != down && !to.victim()
 	n.SeenToFail = n.SeenToFail && to != down && to != dormant

@@ -111,9 +111,18 @@ func (m *Manager) dropOutageLimits() {
 func (m *Manager) outageWait(id cluster.NodeID) time.Duration {
 	limit := m.OutageLimit(id)
 	if _, known := m.OutageLimits[id]; !known { // the members may have been reinstalled
-		limit = m.Outage().Limit
+		limit = max(m.Outage().Limit, m.node(id).FormerOutageLimit)
 	}
 	return timing.OutageWait(limit, time.Duration(m.node(id).Watchdog)*time.Millisecond)
+}
+
+// keepUnknownLimits precedes a change of cluster.conf. An absent node misses a lower outage_timeout.
+func (m *Manager) keepUnknownLimits() {
+	for id, n := range m.allNodes {
+		if _, known := m.OutageLimits[id]; !known && !n.isMember() && !n.down() {
+			n.FormerOutageLimit = max(n.FormerOutageLimit, m.Outage().Limit)
+		}
+	}
 }
 
 // keepsWithoutQuorum reports whether a node decides by itself when to stop its services after a loss of quorum.

@@ -43,6 +43,7 @@ func (m *Manager) speak(protocol int) {
 		m.RepairedAt = 0
 		for _, n := range m.allNodes {
 			n.Victim.Unreached, n.Victim.WatchdogOnly, n.Shared.Merged = false, false, false
+			n.FormerOutageLimit = 0
 		}
 	}
 	if m.protocol < featureServices {

@@ -15,6 +15,7 @@ import (
 // is stopped. A removed service that is frozen keeps running unmanaged instead.
 func (m *Manager) reconfigure(text string) {
 	old, removed := m.conf, m.removedServices()
+	m.keepUnknownLimits()
 	if err := m.load(text); err != nil {
 		return // the text was validated when it was proposed
 	}

@@ -1,6 +1,8 @@
 package rgmanager
 
 import (
+	"time"
+
 	"fangnetz/internal/core/clock"
 	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/reason"
@@ -149,6 +151,8 @@ type node struct {
 	Restored bool `json:",omitempty" since:"14"`
 	// Rebooted is set if the node has booted since an earlier cmand on it reported its VM records.
 	Rebooted bool `json:",omitempty" since:"14"`
+	// FormerOutageLimit is the longest outage_timeout that an absent node without an entry in OutageLimits may have.
+	FormerOutageLimit time.Duration `json:",omitempty" since:"14"`
 	// Drain holds the drain or undrain requests for the node that have not been answered yet.
 	Drain *drain `json:",omitempty"`
 
