@@ -159,6 +159,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	if m.contested() || m.mayBringNewerState(n) {
 		m.mayRunAll(id)
 	}
+	m.suspectHolder(id)
 	m.setNodeState(id, dormant)
 	m.forgetManualFence(id)
 	m.leavePowerAlone(id)

@@ -25,7 +25,7 @@ const (
 	featureUnready          = 14 // a guest is still probed after its ready_timeout
 	featureCleanExit        = 14 // a node that has not reported its services is down only after a clean exit
 	featureEarlyDuplicate   = 14 // two copies on members are reported while another node awaits fencing
-	featureFailedRemoval    = 14 // fault_fencing does not act for a stop that failed when its service was removed
+	featureFailedRemoval    = 14 // a removed VM that could not be stopped is no reason for fault_fencing, and its record is unwatched
 )
 
 // TracksDisks reports whether all members support featureDisks.

@@ -146,6 +146,7 @@ func (m *Manager) stopRemoved() {
 		return
 	}
 	for _, s := range m.removedServices() {
+		m.markLeftBehind(s)
 		if s.Job == nil && s.State == cluster.Started && m.ready().Has(s.Owner) && !m.storageHangs(s) {
 			m.begin(s, &job{Kind: remove, Origin: s.Owner, Why: reason.New(whyRemoved)})
 		}

@@ -81,6 +81,27 @@ func (m *Manager) markUnlisted() {
 	}
 }
 
+// markLeftBehind marks the record of a removed VM that may still run on an absent node. That node's cluster.conf may
+// lack the VM, so that neither its cmand nor its watchdog would end it.
+func (m *Manager) markLeftBehind(s *service) {
+	_, marked := m.Unwatched[s.name]
+	holder := m.holder(s.name)
+	leftBehind := s.MayRun.Has(holder) && !m.node(holder).isMember()
+	if leftBehind && !marked && m.protocol >= featureFailedRemoval {
+		m.markUnwatched(s.name, holder)
+	}
+}
+
+// suspectHolder notes that a joining node may run the VMs whose records await it, because watchdog fencing does not end
+// a VM that the node does not manage.
+func (m *Manager) suspectHolder(id cluster.NodeID) {
+	for _, s := range m.order {
+		if s.State != cluster.Started && m.awaitedHolder(s.name) == id && m.protocol >= featureFailedRemoval {
+			s.suspect(id)
+		}
+	}
+}
+
 // markWiped notes the marked records that a joining node created and has lost. `stored` is its inventory.
 func (m *Manager) markWiped(id cluster.NodeID, stored map[string]cluster.RecordVersion) {
 	for name, mark := range m.Unwatched {
