@@ -139,7 +139,10 @@ func (s *Sim) allRuns() bool {
 	}
 	m := p.core.Manager()
 	st := m.Status(p.h.ID)
-	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && (len(h.outdatedCopies()) > 0 || h.proc.awaitsReply()) }) {
+	hasWork := func(h *host) bool {
+		return len(h.outdatedCopies()) > 0 || len(h.DiskMoves()) > 0 || h.proc.awaitsReply()
+	}
+	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && hasWork(h) }) {
 		return false
 	}
 	return !slices.ContainsFunc(st.Services, func(svc cluster.Service) bool {
