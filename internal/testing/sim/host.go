@@ -184,6 +184,7 @@ func (s *Sim) newWorld() *simhost.World {
 	}
 	w.Begins = func(h *simhost.Host, name string, r *simhost.Run) {
 		s.trace(h.ID, "machine %s runs", vmOf(name))
+		s.followFork(location{name, h.ID})
 		s.checkImageAtStart(s.host(h.ID), name, r)
 		s.checkWitnessed(s.host(h.ID), name, r)
 		s.checkRecordAtStart(s.host(h.ID), name, r)

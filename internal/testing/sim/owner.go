@@ -79,6 +79,17 @@ func (s *Sim) endFork(at location) {
 	s.world.Written[name] = min(s.world.Written[name], s.world.Content[h.ImageOf(name)])
 }
 
+// followFork is endFork for a copy that has just migrated to a node.
+func (s *Sim) followFork(to location) {
+	for _, h := range s.hosts {
+		if from := (location{to.service, h.ID}); from != to && s.forks[from] && h.Runs[to.service] == nil {
+			delete(s.forks, from)
+			s.forks[to] = true
+			s.endFork(to)
+		}
+	}
+}
+
 // noteAdoptedWrites follows the end of a manual copy that has outlived the original. The cluster has adopted it, so
 // its image has the latest write, even if the original had moved to another image.
 func (s *Sim) noteAdoptedWrites(at location) {

@@ -183,9 +183,10 @@ func (s *Sim) checkRecordKept(p *process, name string) {
 	s.forgetLostImage(p.h, name)
 	acknowledged, kept := s.acknowledgedTPM[name], s.newestStoredTPM(name)
 	_, stale := p.core.Manager().Unwatched[name]
-	waits := len(s.runsOn(name)) == 0 && (stale || s.recordLost(p.core.Manager(), name))
+	tookItAlong := func(h *host) bool { return h.gone && h.storedTPM(name) >= acknowledged }
+	waits := len(s.runsOn(name)) == 0 && (stale || slices.ContainsFunc(s.hosts, tookItAlong))
 	if acknowledged == 0 || waits {
-		return // checkRecordAtStart applies when the wait for the record ends
+		return // checkRecordAtStart applies if the VM starts
 	}
 	for _, id := range s.runsOn(name) { // a running VM counts, unless virsh has started it without a TPM
 		kept = cmp.Or(s.host(id).TPM[name], kept)
