@@ -24,7 +24,7 @@ type vmRecord struct {
 	Renumbered bool `json:",omitempty"`
 	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
 	HolderHad uint64 `json:",omitempty"`
-	// HolderLacks is set if the holder has joined without this version, and no other node has reported it yet.
+	// HolderLacks is set if the holder has joined without this version, until another node has reported it.
 	HolderLacks bool `json:",omitempty" since:"14"`
 }
 
@@ -235,7 +235,12 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 		m.markUnlisted()
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
-			m.recordStored(name, ev.Node, ev.Stored[name])
+			// Only a write that had failed before this quorum can bring an unknown version.
+			if theirs := ev.Stored[name]; theirs.Compare(m.VMRecords[name].Version) > 0 && m.protocol >= featureReadStamp {
+				m.reconcile(name, ev.Node, theirs)
+			} else {
+				m.recordStored(name, ev.Node, theirs)
+			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
@@ -263,7 +268,9 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 		if s := m.Services[name]; s != nil && s.Owner == 0 && s.DefinedOn == r.Version.Holder {
 			s.DefinedOn = 0
 		}
-		r = vmRecord{Version: version}
+		// A write that had failed can succeed after the inventories, and bring a generation that its holder has lost.
+		reported := m.node(version.Holder).isMember() && !m.AwaitsInventory(version.Holder)
+		r = vmRecord{Version: version, HolderLacks: reported && m.protocol >= featureReadStamp}
 	}
 	othersWait := r.Renumbered
 	r.Stored, r.Renumbered = r.Stored.With(id), false
