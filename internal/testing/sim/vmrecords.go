@@ -183,9 +183,13 @@ func (s *Sim) checkRecordKept(p *process, name string) {
 	s.forgetLostImage(p.h, name)
 	acknowledged, kept := s.acknowledgedTPM[name], s.newestStoredTPM(name)
 	_, stale := p.core.Manager().Unwatched[name]
+	stopped := len(s.runsOn(name)) == 0
+	if acknowledged == 0 || stopped && stale {
+		return // checkRecordAtStart applies when the wait for the holder ends
+	}
 	tookItAlong := func(h *host) bool { return h.gone && h.storedTPM(name) >= acknowledged }
-	waits := len(s.runsOn(name)) == 0 && (stale || slices.ContainsFunc(s.hosts, tookItAlong))
-	if acknowledged == 0 || waits {
+	away := stopped && kept < acknowledged && slices.ContainsFunc(s.hosts, tookItAlong)
+	if away && !s.exempt(i13Kept, subject{host: p.h, service: name}) {
 		return // checkRecordAtStart applies if the VM starts
 	}
 	for _, id := range s.runsOn(name) { // a running VM counts, unless virsh has started it without a TPM
