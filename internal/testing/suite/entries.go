@@ -19,6 +19,7 @@ type entry struct {
 	seed    string   // the end of the command, which differs in each run and is no input
 	inputs  inputs
 	alone   bool     // it needs an idle machine or a shared directory, so nothing runs beside it
+	heavy   bool     // it emulates hosts, which keep a core busy, so it counts as two jobs
 	random  bool     // a search that tries new cases in each run, so no pass is final
 	mutates []string // a mutant's patched file and patch; a change of either puts it into the release run
 	failure string   // output that means failure even with exit status 0
@@ -78,6 +79,7 @@ func testEntry(f goFunc) entry {
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
 		inputs: inputs{tests: []goFunc{f}, programs: f.dir == labDir},
+		heavy:  strings.HasPrefix(f.name, "TestStorage") || f.name == "TestWatchdogDrivers",
 		random: slices.Contains(soakTests, f),
 		skip:   "--- SKIP: " + f.name + " ",
 	}

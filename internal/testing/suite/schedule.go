@@ -26,16 +26,24 @@ func longestWaitingFirst(entries []entry, results map[string]result) {
 	slices.SortStableFunc(entries, func(a, b entry) int { return results[a.name].Began.Compare(results[b.name].Began) })
 }
 
+// share returns how many of the jobs the entry occupies.
+func (e entry) share(jobs int) int {
+	switch {
+	case e.alone:
+		return jobs
+	case e.heavy:
+		return min(2, jobs)
+	}
+	return 1
+}
+
 // dispatch runs entries in order, at most jobs at a time. It calls begin when an entry could
 // start, and runs the entry if that returns true.
 func dispatch(entries []entry, jobs int, begin func(entry) bool, run func(entry)) {
 	var running sync.WaitGroup
 	slots := make(chan struct{}, jobs)
 	for _, e := range entries {
-		needed := 1
-		if e.alone {
-			needed = jobs
-		}
+		needed := e.share(jobs)
 		for range needed {
 			slots <- struct{}{}
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -28,6 +29,18 @@ func TestDispatch(t *testing.T) {
 			t.Errorf("%d entries ran in %v; want 6 in 6s", len(starts), time.Since(began))
 		}
 	})
+}
+
+func TestHeavyEntriesCountTwice(t *testing.T) {
+	for jobs, want := range map[int]time.Duration{1: 4, 3: 4, 4: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			dispatch(slices.Repeat([]entry{{heavy: true}}, 4), jobs, func(entry) bool { return true }, func(entry) { time.Sleep(time.Second) })
+			if got := time.Since(began); got != want*time.Second {
+				t.Errorf("four entries took %v with %d jobs; want %v", got, jobs, want*time.Second)
+			}
+		})
+	}
 }
 
 func TestShortestRunFirst(t *testing.T) {
