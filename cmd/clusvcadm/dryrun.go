@@ -12,10 +12,7 @@ import (
 // try performs a dry run of the action. It prints the steps, each node's eligibility and the expected
 // result, and returns the exit status for that result.
 func (c *command) try(ctx context.Context, a wire.Action, st cluster.Status, text string) int {
-	// Allow extra time, because a dry run includes the readiness check on all nodes.
-	ctx, cancel := context.WithTimeout(ctx, 4*c.timeout)
-	defer cancel()
-	answer, err := c.client.Act(ctx, a)
+	answer, err := c.client.DryRun(ctx, a)
 	return c.showDryRun(a.Service, st, text, answer, err)
 }
 

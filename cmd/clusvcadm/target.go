@@ -88,9 +88,7 @@ func shared(a, b string) int {
 
 // bestTarget returns the node to which -r would move a service.
 func (c *command) bestTarget(ctx context.Context, st cluster.Status, service string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 4*c.timeout)
-	defer cancel()
-	answer, err := c.client.Act(ctx, wire.Action{Verb: cluster.Relocate, Service: service, DryRun: true})
+	answer, err := c.client.DryRun(ctx, wire.Action{Verb: cluster.Relocate, Service: service})
 	switch {
 	case err != nil:
 		return "", err

@@ -127,6 +127,17 @@ func (c *Client) AckFence(ctx context.Context, node string) error {
 // queryTime is the timeout for requests that cmand answers from its own state.
 const queryTime = 10 * time.Second
 
+// DryRun asks what an action would do.
+func (c *Client) DryRun(ctx context.Context, a Action) (Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, DryRunTime)
+	defer cancel()
+	a.DryRun = true
+	return c.Act(ctx, a)
+}
+
+// DryRunTime is the timeout for a dry run. It outlasts the readiness checks that cmand runs one after the other.
+const DryRunTime = time.Minute
+
 // askWithin is like `ask`, but with a timeout.
 func askWithin[T any](ctx context.Context, c *Client, limit time.Duration, method, path string, body any) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// checkTime is the timeout of the readiness check for a dry run or a move. It is shorter than the
-	// timeout of clusvcadm.
+	// checkTime is the timeout of the readiness check for a dry run or a move.
 	checkTime = 10 * time.Second
 	// checkAnswerTime is how long a node waits for the answer beyond the time limit of the check.
 	checkAnswerTime = 5 * time.Second

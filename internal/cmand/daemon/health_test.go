@@ -26,6 +26,7 @@ type readinessFaults struct {
 
 const (
 	slowCheck   = "the check hangs"
+	lateCheck   = "the check outlasts its timeout"
 	hungStorage = "the storage hangs"
 	backupJob   = "a backup job is running"
 	noLoginTo3  = "cannot connect to node3"
@@ -55,6 +56,9 @@ func (f *readinessFaults) adjust(id cluster.NodeID, o *daemon.Options) {
 		case slowCheck:
 			time.Sleep(req.Timeout - time.Second)
 			p = readiness.Problem{Severity: cluster.Unknown, Text: fault}
+		case lateCheck:
+			time.Sleep(req.Timeout + time.Second)
+			return r
 		case noDisk, hooked:
 			p.Need.Kind, p.Check = "disk", "disks"
 		case lostUplink:
@@ -106,6 +110,19 @@ func countSent(c *daemontest.Cluster, text string) *atomic.Int32 {
 	var sent atomic.Int32
 	c.Net.BeforeSend(func(_ cluster.NodeID, data []byte) { sent.Add(int32(bytes.Count(data, []byte(text)))) })
 	return &sent
+}
+
+func TestDryRunAnswersBeforeItsClientGivesUp(t *testing.T) {
+	withFaults(t, func(t *testing.T, c *daemontest.Cluster, faults *readinessFaults) {
+		faults.set(3, lateCheck)
+		began := time.Now()
+		answer, err := c.Node(1).Act(t.Context(), wire.Action{Verb: cluster.Relocate, Service: "vm:a", DryRun: true})
+		if took := time.Since(began); err != nil || answer.DryRun == nil || took >= wire.DryRunTime {
+			t.Errorf("after %v: %+v, %v; want a dry run within %v", took, answer, err, wire.DryRunTime)
+		}
+		faults.set(3, "")
+		c.Pass(2 * time.Minute) // ends the checks in progress
+	})
 }
 
 func TestReadinessInStatus(t *testing.T) {
