@@ -79,7 +79,8 @@ func testEntry(f goFunc) entry {
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
 		inputs: inputs{tests: []goFunc{f}, programs: f.dir == labDir},
-		heavy:  strings.HasPrefix(f.name, "TestStorage") || f.name == "TestWatchdogDrivers",
+		heavy:  strings.HasPrefix(f.name, "TestStorage"),
+		alone:  f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
 		random: slices.Contains(soakTests, f),
 		skip:   "--- SKIP: " + f.name + " ",
 	}
