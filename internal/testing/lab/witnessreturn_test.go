@@ -1,22 +1,36 @@
 package lab
 
 import (
+	"fmt"
+	"os"
 	"testing"
 	"time"
 
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/timing"
 	"fangnetz/internal/testing/prereq"
 )
 
 // shortJoin shortens post_join_delay, and with it the lease of a lone node to its minimum.
 var shortJoin = []string{`post_join_delay="300"`, `post_join_delay="20"`}
 
-// leaveAlone cuts the power of a host's peer, and waits until the host runs all guests.
+// leaveAlone cuts the power of a host's peer, and waits until the host runs all guests and its claim no longer expires.
 func (p *witnessPair) leaveAlone(t *testing.T, h *Host) {
 	t.Helper()
 	must(t, p.peer(h).PowerOff())
 	p.await(t, h, "has fenced its peer", func(st pairStatus) bool {
 		d := st.Device
 		return len(d.Disk.Visible) == 1 && d.Voting && len(st.Fencing) == 0 && !st.Members[p.peer(h).number-1].Manager
+	})
+	witness, err := qdisk.Open(p.share.dir+"/data/witness", os.O_RDONLY)
+	must(t, err)
+	defer witness.Close()
+	eventually(t, witnessDeadline, "the claim of "+h.Name+" no longer expires", func() string {
+		contents, err := witness.Read()
+		if lease := contents.Blocks[h.number].Lease; err != nil || lease < timing.Forever {
+			return fmt.Sprintf("lease %v, error %v", lease, err)
+		}
+		return ""
 	})
 	p.awaitGuests(t, h, p.guests...)
 	for _, w := range p.guests {
