@@ -188,6 +188,7 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
 	s.formedAt = s.now
 	s.noteUnreadStamp(m)
+	s.noteReusedEpoch(m)
 	s.noteRestoredMajority(m, v)
 	if c := m.Conf(); c.TwoNode && !c.WaitsIfStale() {
 		s.disturb(twoNodeQuorum)

@@ -452,6 +452,13 @@ var exemptions = []exemption{
 			return slices.ContainsFunc(s.hosts, unread) || c.manager.Protocol() == 13
 		},
 	}, {
+		name: "epoch-reused", from: []check{i15Rollback},
+		reason: "The node began epochs that never reached the stamp, and a quorum without it used their numbers again. It has missed that quorum, which only the serial shows.",
+		ends:   "when the node stores another epoch",
+		applies: func(_ *Sim, c subject) bool {
+			return c.host.reusedEpoch != 0 && c.host.reusedEpoch == c.host.disk.record.Latest()
+		},
+	}, {
 		name: "restored-majority", from: []check{i13Start},
 		reason: "A restored node completes a majority of nodes that lack the record, or outlives its two_node peer. No quorum disk or roster shows that.",
 		ends:   "when a node with that record joins, or the next record is acknowledged",

@@ -96,7 +96,7 @@ func (s *Sim) checkRollback(p *process) {
 		return
 	}
 	current := m.Roster.Of(p.h.ID) >= epochs.Lagging && !m.BehindDisk()
-	if current && m.Stale.DiskSerial > m.RevisionToStore().Serial && s.violated(i15Rollback, subject{}, true) {
+	if current && m.Stale.DiskSerial > m.RevisionToStore().Serial && s.violated(i15Rollback, subject{host: p.h}, true) {
 		s.fail("I15", "node %d waits for changes that it never had, although it has missed none", p.h.ID)
 	}
 }
@@ -252,6 +252,15 @@ func (s *Sim) noteUnreadStamp(m *rgmanager.Manager) {
 		clear(s.overwrittenWrites)
 		if m.Protocol() == 13 { // release 0.6 decides, and a complete quorum of it reads no stamp
 			s.untraceable = maps.Clone(s.acknowledgedTPM)
+		}
+	}
+}
+
+// noteReusedEpoch marks the absent hosts whose epoch cannot show that they have missed a new quorum.
+func (s *Sim) noteReusedEpoch(m *rgmanager.Manager) {
+	for _, h := range s.hosts {
+		if latest := h.disk.record.Latest(); !isMember(m, h.ID) && latest >= m.Latest() {
+			h.reusedEpoch = latest
 		}
 	}
 }

@@ -19,7 +19,8 @@ type host struct {
 	s   *Sim
 	rng *rand.Rand
 
-	diskReplaced bool // its system disk has been wiped or restored
+	diskReplaced bool   // its system disk has been wiped or restored
+	reusedEpoch  uint64 // the epoch that it had stored when a quorum formed without it, and without a higher epoch
 
 	powered  bool
 	shutdown bool // it goes down when its cmand has ended
