@@ -131,9 +131,11 @@ func (p *tab) save(name string) {
 	p.t.Helper()
 	picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 	p.check(err)
-	small, err := fewColours(picture)
-	p.check(err)
-	p.check(os.WriteFile(filepath.Join(*shots, name+".png"), small, 0o644))
+	if forManual := *only != ""; forManual { // Under the race detector, this takes many seconds per picture.
+		picture, err = fewColours(picture)
+		p.check(err)
+	}
+	p.check(os.WriteFile(filepath.Join(*shots, name+".png"), picture, 0o644))
 }
 
 // fewColours is a picture with its 256 most frequent colours, of which none is like another:
