@@ -37,6 +37,9 @@ func newWitnessPair(t *testing.T, guests ...string) *witnessPair {
 	return witnessPairIn(t, rack(t, 2, programs(t)...), guests...)
 }
 
+// witnessFile is the witness as the test sees it, behind the mounts of the hosts.
+func (p *witnessPair) witnessFile() string { return p.share.dir + "/data/witness" }
+
 // witnessPairIn is newWitnessPair for a rack whose hosts are off.
 func witnessPairIn(t *testing.T, l *Lab, guests ...string) *witnessPair {
 	p := &witnessPair{story: &story{Lab: l, host1: l.Hosts[0], host2: l.Hosts[1]}, share: newShare(t, "pair")}
@@ -49,7 +52,7 @@ func witnessPairIn(t *testing.T, l *Lab, guests ...string) *witnessPair {
 		p.share.mount(t, h)
 	}
 	owner := witness.Owner{Cluster: "pair", Nodes: []string{p.host1.ClusterName(), p.host2.ClusterName()}}
-	create := witness.Request{Op: witness.Create, Path: p.share.dir + "/data/witness", Owner: owner}
+	create := witness.Request{Op: witness.Create, Path: p.witnessFile(), Owner: owner}
 	if problem := (witness.Host{}).Do(t.Context(), create).Problem; problem != "" {
 		t.Fatal(problem)
 	}

@@ -22,7 +22,7 @@ func (p *witnessPair) leaveAlone(t *testing.T, h *Host) {
 		d := st.Device
 		return len(d.Disk.Visible) == 1 && d.Voting && len(st.Fencing) == 0 && !st.Members[p.peer(h).number-1].Manager
 	})
-	witness, err := qdisk.Open(p.share.dir+"/data/witness", os.O_RDONLY)
+	witness, err := qdisk.Open(p.witnessFile(), os.O_RDONLY)
 	must(t, err)
 	defer witness.Close()
 	eventually(t, witnessDeadline, "the claim of "+h.Name+" no longer expires", func() string {
