@@ -403,6 +403,9 @@ func (p *process) enter(c *change) {
 	p.members = c.members
 	p.input(func() []local.Effect {
 		s.trace(p.h.ID, "view %s online %v members %v left %v quorate %v", v.Ring, v.Online, v.Members, v.Left, v.Quorate)
+		for _, id := range v.Joined {
+			p.joinedAt[id] = s.now
+		}
 		if p.viewAt = s.now; p.quorate != v.Quorate {
 			p.hadQuorum = p.hadQuorum || p.quorate && p.core.InStep()
 			p.quorate, p.quorateAt = v.Quorate, s.now

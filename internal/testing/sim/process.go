@@ -33,12 +33,13 @@ type process struct {
 	cut          bool                    // and its host's power with it
 	dead         bool
 
-	joined               bool     // the ring has ordered its join, or will
-	members              []member // of the view before
-	quorate              bool     // of that view
-	quorateAt            int64    // since then
-	viewAt               int64    // when that was
-	hadQuorum            bool     // and a manager, before
+	joined               bool                     // the ring has ordered its join, or will
+	members              []member                 // of the view before
+	quorate              bool                     // of that view
+	quorateAt            int64                    // since then
+	viewAt               int64                    // when that was
+	joinedAt             map[cluster.NodeID]int64 // when it last saw each node join
+	hadQuorum            bool                     // and a manager, before
 	ring                 cluster.RingID
 	lives                int                      // of the members, in one number
 	dissolvedAt          int64                    // when its manager last lost its quorum
@@ -72,7 +73,7 @@ func (h *host) spawn() {
 	h.standIn = nil
 	h.disk.record.BootID, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
-	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, evictionPendingSince: map[cluster.NodeID]int64{}}
+	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, joinedAt: map[cluster.NodeID]int64{}, shown: map[string]string{}, evictionPendingSince: map[cluster.NodeID]int64{}}
 	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
 	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent, self.KeptUntil = h.disk.intent, h.kept

@@ -151,7 +151,8 @@ func (s *Sim) quorumHasAcknowledged(h *host, name string) bool {
 		if o.proc == nil {
 			return false
 		}
-		joinedTooLate := o.proc.quorateAt > p.quorateAt+sameView && h.startBegan(name, o.proc.quorateAt+calm)
+		joined := p.joinedAt[member.id]
+		joinedTooLate := joined > p.quorateAt+sameView && h.startBegan(name, joined+calm)
 		return !joinedTooLate && o.storedTPM(name) >= s.acknowledgedTPM[name]
 	})
 }
