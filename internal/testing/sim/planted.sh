@@ -47,7 +47,14 @@ unit() {
 # search runs at most $1 schedules. The generators take turns, so a short search comes first.
 search() {
 	! simulate -test.run '^TestSchedules$' -test.v -limit "${LIMIT:-5m}" -seeds "$1" -stop 1 &&
-		echo "search $(grep -m1 -o '[a-z]* seed [0-9]* after .*\|no trace of .*' "$work/out")"
+		failure=$(grep -m1 -o '[a-z]* seed [0-9]* after .*\|no trace of .*' "$work/out") &&
+		needs_mutant $(echo "$failure" | cut -d' ' -f1-3) && echo "search $failure"
+}
+
+# needs_mutant checks that the schedule "GENERATOR seed N" passes without the mutant.
+needs_mutant() {
+	[ "$2" != seed ] || go test -C "$sim" -vet=off -run "^TestSchedules\$/^$1\$" . -from "$3" -seeds 2 >/dev/null 2>&1 ||
+		{ echo "$name: $* also fails without the mutant" >&2 && false; }
 }
 
 # again runs the finder of an earlier report.
