@@ -1,6 +1,26 @@
 package epoch
 
-import "testing"
+import (
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// A stamp from an earlier cluster would hide the changes that a node of this quorum misses.
+func TestQuorumOvertakesAHigherStamp(t *testing.T) {
+	eachPair(t, func(t *testing.T, start pair) {
+		p := start.after("toggle2", "change")
+		if p.conf.QuorumDisk == nil {
+			return
+		}
+		earlier := cluster.EpochStamp{Epoch: p.tracker.Latest() + 10}
+		p.tracker.DiskRead(p.view(), p.ring, earlier)
+		if needed := p.tracker.EpochStamp().Needed(); needed <= earlier.Epoch || p.tracker.Durable(p.view()) {
+			t.Errorf("after reading epoch %d, the quorum demands epoch %d, and Durable = %t; want a higher epoch that is yet to be stamped",
+				earlier.Epoch, needed, p.tracker.Durable(p.view()))
+		}
+	})
+}
 
 // The stamp never demands a serial that an up-to-date node has not confirmed. Node 2 has confirmed the lower one.
 func TestStoredSerial(t *testing.T) {

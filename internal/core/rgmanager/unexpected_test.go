@@ -38,3 +38,20 @@ func TestStartingDomainIsNoDuplicate(t *testing.T) {
 		}
 	}
 }
+
+// The rule of protocol 13 is separate, and applies during a rolling upgrade.
+func TestPossibleDuplicateIsUnexpectedInEachProtocol(t *testing.T) {
+	for protocol := OldestProtocol; protocol <= NewestProtocol; protocol++ {
+		m := large(t, 2, 1)
+		m.protocol = protocol
+		s := m.order[0]
+		s.State, s.MayRun = cluster.Failed, cluster.NodeIDs{1}
+		if !m.Expects(1, s.name, true) {
+			t.Errorf("protocol %d: the only copy of a failed VM is unexpected", protocol)
+		}
+		s.MayRun = cluster.NodeIDs{1, 2}
+		if m.Expects(1, s.name, true) || m.Expects(2, s.name, true) {
+			t.Errorf("protocol %d: a running copy is expected although another may exist", protocol)
+		}
+	}
+}
