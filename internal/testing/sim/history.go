@@ -257,7 +257,11 @@ func (s *Sim) noteUnreadStamp(m *rgmanager.Manager) {
 }
 
 // noteReusedEpoch marks the absent hosts whose epoch cannot show that they have missed a new quorum.
+// A member with a replaced disk repeats epochs for another reason.
 func (s *Sim) noteReusedEpoch(m *rgmanager.Manager) {
+	if slices.ContainsFunc(s.hosts, func(h *host) bool { return h.diskReplaced && isMember(m, h.ID) }) {
+		return
+	}
 	for _, h := range s.hosts {
 		if latest := h.disk.record.Latest(); !isMember(m, h.ID) && latest >= m.Latest() {
 			h.reusedEpoch = latest
