@@ -227,7 +227,7 @@ var serviceAttributes = []Attribute{
 	{"max_restarts", Number, "", "0", "Maximum number of restarts in place within restart_expire_time. 0 means no limit.", RHCS},
 	{"restart_expire_time", Time, "", "0", "Time after which a restart no longer counts toward max_restarts. 0 means never.", RHCS},
 	{"depend", Text, "", "", "Full name of a service that must be running first, such as vm:db.", RHCS},
-	{"depend_mode", "hard|soft", "", "hard", "The service starts only while its dependency runs. With soft and central_processing, it then keeps running without the dependency. Otherwise it is stopped when the dependency stops, fails, restarts or relocates, but not when the dependency is live-migrated.", RHCS},
+	{"depend_mode", "hard|soft", "", "hard", "The service starts only while its dependency runs. With soft and central_processing, it then keeps running without the dependency. Otherwise it is stopped when the dependency stops, fails, restarts or relocates, but not when the dependency is live-migrated. That stop waits while the storage of a VM hangs, or its disk locks cannot be released.", RHCS},
 	{"priority", Number, "", "0", "Services with lower values go first when they compete for a start slot, a migration slot or memory.", RHCS},
 	{"after", Text, "", "", "Comma-separated full names of the services that start first, such as vm:dc,vm:db. An automatic start waits for those that are starting, until each is ready or its ready_timeout expires. A planned stop uses the reverse order. Unlike depend, it never stops a service or prevents a start.", Extension},
 	{"anti_affinity", Text, "", "", "Name of a group whose services run on different nodes whenever possible. This outranks the preferences of a failover domain, but not its restriction.", Extension},

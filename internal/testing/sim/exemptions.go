@@ -293,6 +293,15 @@ var exemptions = []exemption{
 			return slices.ContainsFunc(s.runsOn(c.service), c.manager.Restarts)
 		},
 	}, {
+		name: "dependant-keeps-locks", from: []check{ruleOutlives},
+		reason: "The dependent VM has lost its storage, and its node cannot release its disk locks. A stop would destroy the guest and then fail.",
+		ends:   "when the storage returns, or the node is fenced",
+		applies: func(s *Sim, c subject) bool {
+			return slices.ContainsFunc(s.runsOn(c.service), func(id cluster.NodeID) bool {
+				return slices.Contains(c.manager.Health(id).Locked, c.service)
+			})
+		},
+	}, {
 		name: "unlocated-dependency", from: []check{ruleOutlives},
 		reason: "A new quorum has never seen the dependency, which may be running on a node that it cannot fence. A stop would be a guess.",
 		ends:   "when that node is fenced or joins",
