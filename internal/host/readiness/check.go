@@ -226,7 +226,8 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 	if text == "" && err == nil {
 		if text, err = c.libvirt.Definition(ctx, c.svc.Name, false); err != nil {
 			// A missing definition is not a blocker, because a start also asks the other nodes for one.
-			c.add(cluster.Need{}, cluster.Unknown, command, "no definition is available (%v); define the VM on the node that will start it first", err)
+			c.add(cluster.Need{}, cluster.Unknown, command, "no definition is available (%v); if another node has one, wait for its copy with clusvcadm --sync %s; "+
+				"otherwise define the VM on the node that will start it first", err, quote(c.svc.FullName()))
 			return false
 		}
 	}

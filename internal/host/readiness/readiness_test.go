@@ -161,6 +161,22 @@ func TestRequirements(t *testing.T) {
 	}
 }
 
+type libvirtWithoutDomains struct{ fakeLibvirt }
+
+func (*libvirtWithoutDomains) Definition(context.Context, string, bool) (string, error) {
+	return "", Missing
+}
+
+// The record of a new VM may still be on its way. A second definition would compete with it.
+func TestMissingDefinitionAdvisesToWaitForTheCopy(t *testing.T) {
+	node, req := fakeNode(hostFiles(t), &libvirtWithoutDomains{}, "")
+	node.Definition = func(conf.Service) (string, error) { return "", nil }
+	got := Check(t.Context(), node, req).Problems["vm:0"]
+	if len(got) != 1 || got[0].Severity != cluster.Unknown || !strings.Contains(fmt.Sprint(got), "clusvcadm --sync vm:0;") {
+		t.Errorf("the problems are %v; want one that advises clusvcadm --sync", got)
+	}
+}
+
 func TestHangAffectsOneVMAndPoolIsRefreshedOnce(t *testing.T) {
 	root := hostFiles(t)
 	synctest.Test(t, func(t *testing.T) {
