@@ -293,12 +293,14 @@ var exemptions = []exemption{
 			return slices.ContainsFunc(s.runsOn(c.service), c.manager.Restarts)
 		},
 	}, {
-		name: "dependant-keeps-locks", from: []check{ruleOutlives},
-		reason: "The dependent VM has lost its storage, and its node cannot release its disk locks. A stop would destroy the guest and then fail.",
+		name: "trapped-dependant", from: []check{ruleOutlives},
+		reason: "The storage of the dependent VM hangs, or its node cannot release its disk locks. A stop would destroy the guest and then fail (I16).",
 		ends:   "when the storage returns, or the node is fenced",
 		applies: func(s *Sim, c subject) bool {
+			hangs := func(p cluster.Problem) bool { return p.Severity == cluster.Hung && p.Affects(c.service) }
 			return slices.ContainsFunc(s.runsOn(c.service), func(id cluster.NodeID) bool {
-				return slices.Contains(c.manager.Health(id).Locked, c.service)
+				health := c.manager.Health(id)
+				return slices.ContainsFunc(health.Problems, hangs) || slices.Contains(health.Locked, c.service)
 			})
 		},
 	}, {

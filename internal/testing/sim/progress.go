@@ -27,9 +27,7 @@ func (s *Sim) outlived() {
 		c := &m.Conf().Services[i]
 		name, svc, other := c.FullName(), shown[c.FullName()], shown[c.Depend]
 		o := m.Conf().Service(c.Depend)
-		hangs := func(p cluster.Problem) bool { return p.Severity == cluster.Hung && p.Affects(name) }
-		unstoppable := muted || svc.Owner != 0 && slices.ContainsFunc(m.Health(svc.Owner).Problems, hangs) // I16
-		if frozen := (svc.Flags|other.Flags)&cluster.Frozen != 0; o == nil || frozen || unstoppable {
+		if frozen := (svc.Flags|other.Flags)&cluster.Frozen != 0; o == nil || frozen || muted {
 			delete(s.bereft, name)
 			continue
 		}
