@@ -14,7 +14,8 @@ import (
 )
 
 // TestKept plays what once went wrong. Below a file's first line may stand what must happen
-// (`# wants: TEXT`) or must not (`# never: TEXT`), as -play shows it.
+// (`# wants: TEXT`) or must not (`# never: TEXT`), as -play shows it. The texts of all
+// `# then: TEXT` lines must occur in their order.
 func TestKept(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -42,6 +43,7 @@ func playKept(t *testing.T, file string, p *Schedule) {
 		t.Error(err)
 	}
 	reported := trace.String()
+	rest := reported
 	text, _ := os.ReadFile(file)
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
@@ -50,6 +52,11 @@ func playKept(t *testing.T, file string, p *Schedule) {
 		}
 		if never, ok := strings.CutPrefix(line, "# never: "); ok && strings.Contains(reported, never) {
 			t.Errorf("it happens: %s", never)
+		}
+		if next, ok := strings.CutPrefix(line, "# then: "); ok {
+			if _, rest, ok = strings.Cut(rest, next); !ok {
+				t.Errorf("it does not happen in that order: %s", next)
+			}
 		}
 	}
 }
