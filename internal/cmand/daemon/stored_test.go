@@ -12,6 +12,7 @@ import (
 func TestFilesOfReleases(t *testing.T) {
 	stored.Decodes[storedHold](t, "hold.json")
 	stored.Decodes[storedProofs](t, "fence-tests.json")
+	stored.Decodes[storedIdentities](t, "bmc-identities.json")
 	stored.Each(t, func(t *testing.T, dir string) {
 		o := Options{StateDir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 		claim, _ := readClaim(o)

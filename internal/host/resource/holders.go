@@ -24,11 +24,10 @@ import (
 // unreleased returns the device number of an unmounted <fs> that the kernel still has, or "". It judges only a file
 // system that was on the resource's mount point, because the device's name can mean another disk on this node.
 func (t *task) unreleased(v volume) string {
-	noted := append(strings.Fields(t.noted()), "")
-	if t.call.Type != "fs" || t.call.Others > 0 || len(noted) < 3 {
+	number, sequence := t.notedDevice()
+	if t.call.Type != "fs" || t.call.Others > 0 || number == "" {
 		return ""
 	}
-	number, sequence := noted[1], noted[2]
 	device := number
 	if strings.HasPrefix(number, "0:") { // btrfs
 		device, _ = t.numberOf(v.device)

@@ -174,6 +174,12 @@ func (t *task) noted() string {
 	return string(text)
 }
 
+// notedDevice returns the device number and the disk sequence of an <fs>'s own mount. Each is "" if it was not recorded.
+func (t *task) notedDevice() (number, sequence string) {
+	fields := append(strings.Fields(t.noted()), "", "", "")
+	return fields[1], fields[2]
+}
+
 // inspectMount examines the volume's mount point. `own` reports whether the volume is mounted there. `other` reports
 // whether the topmost mount is a different one, such as an administrator's, which must not be touched. If
 // both are true, that different mount covers the volume.

@@ -149,10 +149,12 @@ func (t *task) runScript(action string, env ...string) error {
 	return t.exec(t.ctx, t.call, slices.Concat(t.call.Environment(), env, []string{"PATH=" + path}), t.attr("file"), action)
 }
 
+func (t *task) noteOfScript() string { return t.note("script " + t.call.Path) }
+
 // plainScript runs a script that systemd does not answer for. It keeps a copy of a started shell script, with which
 // it can stop the application after the loss of the script's disk.
 func (t *task) plainScript() error {
-	file, copied := t.attr("file"), t.note("script "+t.call.Path)
+	file, copied := t.attr("file"), t.noteOfScript()
 	err := t.runScript(t.call.Action)
 	switch {
 	case t.StateDir == "":

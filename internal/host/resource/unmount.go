@@ -101,8 +101,8 @@ func (u *unmounting) unlock() bool {
 	if u.call.First {
 		return false
 	}
-	if noted := strings.Fields(u.noted()); u.call.Type == "fs" && len(noted) > 1 {
-		_, _ = wait.Call(u.ctx, func(context.Context) (bool, error) { expireNFSClients(noted[1]); return true, nil }) // it can hang on the disk
+	if number, _ := u.notedDevice(); u.call.Type == "fs" && number != "" {
+		_, _ = wait.Call(u.ctx, func(context.Context) (bool, error) { expireNFSClients(number); return true, nil }) // it can hang on the disk
 	}
 	_, err := u.run("sh", "-c", `echo "$1" >/proc/fs/nfsd/unlock_filesystem`, "sh", u.point)
 	return err == nil

@@ -2,6 +2,7 @@ package watchdog
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"fangnetz/internal/testing/stored"
@@ -18,6 +19,10 @@ func TestFilesOfReleases(t *testing.T) {
 		ringLease, device := l.Enforced()
 		if got := fmt.Sprint(l.Witness(), l.page.ring.Load(), ringLease, device); got != "2ns 3 4ns 5ns" {
 			t.Errorf("the page has %s; want 2, 3, 4 and 5 ns", got)
+		}
+		hasKept := !strings.HasPrefix(t.Name(), "TestFilesOfReleases/0.6.")
+		if kept, reliedOn := l.page.kept.Load(), l.page.reliedOn.Load(); hasKept && (kept != 6 || reliedOn != 1) {
+			t.Errorf("the page has kept = %d and reliedOn = %d; want 6 and 1", kept, reliedOn)
 		}
 	})
 }
