@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
@@ -51,10 +50,6 @@ func (a *auditor) expireHere(ctx context.Context, q expiryQuestion) (watchdog.Ar
 func (a *auditor) expireAsTest(ctx context.Context, c *conf.Config, victim conf.Node, by string) (detail, problem string, err error) {
 	if _, err := a.idleMembers(ctx); err != nil {
 		return "", "", err
-	}
-	upgraded := false
-	if a.query(ctx, func() { m := a.core.Manager(); upgraded = m != nil && m.TestsWatchdogs() }); !upgraded {
-		return "", "", replica.ErrNotYet
 	}
 	boot := a.bootID(ctx, victim.ID)
 	sameMembers, cancel := a.untilNextView(ctx)

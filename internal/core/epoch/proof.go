@@ -17,9 +17,9 @@ type Check struct {
 	DiskSerial int64  `json:",omitempty"`
 	Overridden bool   `json:",omitempty"` // cman_tool expected has overridden the check
 	// ByStamp is the verdict, ReadDisk or Wait, for members that depend on no absent node. Otherwise it is Current.
-	ByStamp Verdict `json:",omitempty" since:"14"`
+	ByStamp Verdict `json:",omitempty"`
 	// Unreadable is set when such members have given up reading the stamp.
-	Unreadable bool `json:",omitempty" since:"14"`
+	Unreadable bool `json:",omitempty"`
 }
 
 // Waits reports whether the check keeps the members from forming a quorum.

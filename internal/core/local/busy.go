@@ -93,7 +93,7 @@ func (c *Core) EndHold(now time.Time, h Hold) []Effect {
 }
 
 func (c *Core) reportHold(service string, step rgmanager.HoldStep) {
-	if m := c.replica.Manager(); m != nil && m.TracksDisks() {
+	if c.replica.Manager() != nil {
 		c.multicast(rgmanager.HoldChanged{Node: c.local, Service: service, Step: step})
 	}
 }

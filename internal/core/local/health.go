@@ -23,9 +23,6 @@ func (c *Core) syncHealth() {
 		return
 	}
 	report := c.health
-	if !m.ChecksServices() {
-		report = report.Protocol13()
-	}
 	inFlight := c.healthSent.Equal(report) && c.now.Sub(c.healthSentAt) < healthResend
 	if outdated := !m.Health(c.local).Equal(report) || !c.healthSent.Equal(report); outdated && !inFlight {
 		c.healthSent, c.healthSentAt = report, c.now

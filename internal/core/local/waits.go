@@ -94,8 +94,6 @@ func (c *Core) outageProblem() string {
 	switch m := c.replica.Manager(); {
 	case c.Conf().OutageTimeout == 0 || !m.Quorate || c.outage.limit > 0 || len(c.Conf().Nodes) == 1:
 		return ""
-	case m.Outage().Limit == 0:
-		return "a member runs release 0.6"
 	case len(m.UnawareOfOutages()) > 0:
 		return c.nodeNames(m.UnawareOfOutages()) + " must join once with that setting"
 	}

@@ -45,7 +45,7 @@ type (
 		Definition string
 		Record     StartRecord
 		// Enables tells the node to set Done.Declined instead of overruling an edit of the VM's disks.
-		Enables bool `json:",omitempty" since:"14"`
+		Enables bool `json:",omitempty"`
 		Quiet   bool // part of an endless retry, so the daemon does not log it
 	}
 
@@ -66,9 +66,9 @@ type (
 		// Forced is set if an administrator has asked for the hard stop.
 		Forced bool `json:",omitempty"`
 		// Restarts tells the node to do nothing, and to set Done.Declined, if a guard would refuse the next start.
-		Restarts bool `json:",omitempty" since:"14"`
+		Restarts bool `json:",omitempty"`
 		// Releases makes the stop fail if the node keeps a lock on the VM's disks.
-		Releases bool `json:",omitempty" since:"14"`
+		Releases bool `json:",omitempty"`
 		// For lists the nodes to which a guarded stop relocates a running VM. The node asks them to check
 		// themselves, and refuses the stop if none is fit for the VM.
 		For   cluster.NodeIDs `json:",omitempty"`
@@ -133,7 +133,7 @@ type (
 		On     cluster.NodeID
 		Victim cluster.NodeID
 		// Reset tells the victim to reset its own host instead, so that its cmand cannot rejoin before the fencing.
-		Reset bool `json:",omitempty" since:"14"`
+		Reset bool `json:",omitempty"`
 	}
 
 	// StopFencing cancels a Fence or PowerOn whose result is not needed.
@@ -191,7 +191,7 @@ type (
 		// Problem explains a failure. It is empty if Result needs no explanation.
 		Problem string
 		// Declined is set if a guard that RHCS lacks has refused the request, so that scripts get Problem too.
-		Declined bool `json:",omitempty" since:"14"`
+		Declined bool `json:",omitempty"`
 		// Errors holds the errors of individual members. It is set only in a reply to Proposed.
 		Errors map[cluster.NodeID]string
 	}

@@ -98,9 +98,6 @@ func (m *Manager) EnabledService() string {
 	return ""
 }
 
-// TestsWatchdogs reports whether all members can take part in the real test of a watchdog.
-func (m *Manager) TestsWatchdogs() bool { return m.protocol >= featureMiswired }
-
 // FenceTestObstacle returns why a node may not fence another one as a test, or "".
 func (m *Manager) FenceTestObstacle(tester cluster.NodeID) string {
 	switch {

@@ -49,7 +49,7 @@ func (m *Manager) AwaitedReady(name string) (GuestReady, bool) {
 
 // beginBoot is called when a start has succeeded.
 func (m *Manager) beginBoot(s *service) {
-	s.Unready = m.protocol >= featureUnready && s.Turn.Over && s.guest().ProbesReady()
+	s.Unready = s.Turn.Over && s.guest().ProbesReady()
 	if s.hasReadiness() && !s.Turn.Over {
 		s.Boot = boot{On: s.Owner, Start: s.LastOp}
 	}

@@ -65,7 +65,7 @@ type (
 		// a node that hung. Other nodes may have made decisions in the meantime.
 		Lapsed bool `json:",omitempty"`
 		// Stalled is set if the only member has waited for this view for longer than the loss of a node explains.
-		Stalled bool `json:",omitempty" since:"14"`
+		Stalled bool `json:",omitempty"`
 		// Intent is the newest copy of the administrators' persistent settings that any member has stored.
 		Intent Intent `json:",omitzero"`
 		// ColdStart is set if no member has been in a quorum since its host booted.
@@ -100,7 +100,7 @@ type (
 		// is unchanged.
 		Unstarted bool `json:",omitempty"`
 		// Declined is set with Unstarted if only the administrator can resolve the error.
-		Declined bool `json:",omitempty" since:"14"`
+		Declined bool `json:",omitempty"`
 		// Busy is set if the operation has not begun because the VM is busy, and says with what.
 		Busy string `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
@@ -186,7 +186,7 @@ type (
 		// ProgramFailed is set if the VM is running but its status_program has failed.
 		ProgramFailed bool `json:",omitempty"`
 		// Killed is set if the watchdog process has killed the VM.
-		Killed bool `json:",omitempty" since:"14"`
+		Killed bool `json:",omitempty"`
 		// ByGuest is set if the guest has powered itself off.
 		ByGuest bool `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
@@ -297,7 +297,7 @@ type Member struct {
 	// to the reset of the host. It is 0 if no watchdog is armed.
 	Watchdog int64
 	// Serial is that of the Intent which the node has brought along.
-	Serial Time `json:",omitempty" since:"14"`
+	Serial Time `json:",omitempty"`
 }
 
 func (View) kind() string            { return "membership" }

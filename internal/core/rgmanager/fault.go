@@ -130,7 +130,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 		return noRemedy, 0
 	}
 	on, r := s.MayRun[0], noRemedy
-	requested := s.StoppedBy == stop || s.StoppedBy == disable || s.StoppedBy == remove && m.protocol >= featureFailedRemoval
+	requested := s.StoppedBy == stop || s.StoppedBy == disable || s.StoppedBy == remove
 	switch {
 	case s.State == cluster.Failed && !requested:
 		r = fenceOwner
@@ -162,7 +162,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 
 // couldContinue reports whether a service would run on a healthy node after a remedy.
 func (m *Manager) couldContinue(s *service, r remedy, target cluster.NodeID) bool {
-	if m.TracksDisks() && s.endsGuest(r) {
+	if s.endsGuest(r) {
 		return m.startObstacle(s, target) == ""
 	}
 	return m.otherAccounts(s, target) == ""
@@ -170,13 +170,10 @@ func (m *Manager) couldContinue(s *service, r remedy, target cluster.NodeID) boo
 
 // faultTimeout returns the fault_timeout of a service, or 0.
 func (m *Manager) faultTimeout(s *service) time.Duration {
-	switch {
-	case s.conf.VM != nil:
+	if s.conf.VM != nil {
 		return s.conf.VM.FaultTimeout
-	case m.ChecksServices():
-		return m.conf.FaultTimeout
 	}
-	return 0
+	return m.conf.FaultTimeout
 }
 
 // faultPurpose returns the kind and duration of the timer after which a VM's fault is remedied. The kind is

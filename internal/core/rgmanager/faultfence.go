@@ -39,7 +39,7 @@ func (m *Manager) fencesFor(s *service) bool {
 // requester act. Otherwise the VM counts as stopped, so that its retries start it when the storage returns.
 func (m *Manager) mustRelease(s *service) bool {
 	j := s.Job
-	if !m.TracksDisks() || s.conf.VM == nil {
+	if s.conf.VM == nil {
 		return false
 	}
 	if j.Request != nil || j.Kind == leave || !m.fencesFor(s) {
@@ -112,7 +112,7 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 		return m.names(busy) + " is joining, leaving or being fenced"
 	}
 	deviceProblem := "fault_fencing does not rely on it" // it may be on the storage that has stalled a VM
-	if m.TracksDisks() && m.conf.HasWitness() && m.quorateAlone(m.ready().Without(id)) {
+	if m.conf.HasWitness() && m.quorateAlone(m.ready().Without(id)) {
 		deviceProblem = ""
 	}
 	if why := cmp.Or(m.quorumRisk(id, deviceProblem), m.fencingRisk(id)); why != "" {
@@ -206,7 +206,7 @@ func (m *Manager) savedFromEviction(s *service, id cluster.NodeID) bool {
 
 // cannotStopTree reports whether the stop of a <service> has failed on a node.
 func (m *Manager) cannotStopTree(id cluster.NodeID) bool {
-	return slices.ContainsFunc(m.order, func(s *service) bool { return m.keepsTrials(s) && s.State == cluster.Failed && s.MayRun.Has(id) })
+	return slices.ContainsFunc(m.order, func(s *service) bool { return s.isTree() && s.State == cluster.Failed && s.MayRun.Has(id) })
 }
 
 // worksOn reports whether a service works on a node, and must leave before that node is fenced.
@@ -229,9 +229,9 @@ func (m *Manager) whySpared(id cluster.NodeID, s *service) string {
 func (m *Manager) evict(id cluster.NodeID) {
 	c, by := m.node(id).PendingEviction, m.memberAfter(id)
 	c.Evicted = true
-	if s := m.Services[c.For]; m.keepsTrials(s) {
+	if s := m.Services[c.For]; s.isTree() {
 		s.Trials.StopUnreliable, by = true, id
-	} else if m.TracksDisks() && m.conf.HasWitness() { // after an eviction, the victim could win the witness
+	} else if m.conf.HasWitness() { // after an eviction, the victim could win the witness
 		by = id
 	}
 	why := "fault_fencing: the node can neither run nor stop " + c.For
@@ -250,7 +250,7 @@ func (m *Manager) evict(id cluster.NodeID) {
 // recoverFailed moves a service from failed to stopped, so that it can start again. Its stop has failed on a node
 // that has since been off. The service stays failed if an administrator had requested the stop (clusvcadm -s or -d).
 func (m *Manager) recoverFailed(s *service, id cluster.NodeID) {
-	there := slices.Equal(s.MayRun, cluster.NodeIDs{id}) || m.ChecksServices() && len(s.MayRun) == 0 && s.LastOwner == id
+	there := slices.Equal(s.MayRun, cluster.NodeIDs{id}) || len(s.MayRun) == 0 && s.LastOwner == id
 	requested := s.StoppedBy == stop || s.StoppedBy == disable
 	if s.State == cluster.Failed && there && s.Job == nil && s.PendingMigration == nil && !requested {
 		m.transition(s, cluster.Stopped)

@@ -27,14 +27,6 @@ type HealthChanged struct {
 	Health cluster.NodeHealth
 }
 
-// Since returns the protocol version that the event needs.
-func (e HealthChanged) Since() int {
-	if h := e.Health; len(h.Services)+len(h.Locked)+len(h.Rivals)+len(h.Degraded) > 0 {
-		return featureServices
-	}
-	return 0
-}
-
 func (HealthChanged) kind() string { return "health" }
 
 func (e HealthChanged) String() string {

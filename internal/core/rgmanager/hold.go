@@ -25,8 +25,6 @@ type HoldChanged struct {
 	Step    HoldStep
 }
 
-// Since returns the protocol version that the event needs.
-func (HoldChanged) Since() int   { return featureDisks }
 func (HoldChanged) kind() string { return "hold" }
 
 func (e HoldChanged) String() string {
@@ -36,7 +34,7 @@ func (e HoldChanged) String() string {
 func (m *Manager) holdChanged(ev HoldChanged) {
 	s := m.Services[ev.Service]
 	switch {
-	case s == nil || !s.startedOn(ev.Node) || !m.TracksDisks():
+	case s == nil || !s.startedOn(ev.Node):
 	case ev.Step == HoldBegun, ev.Step == HoldExited && s.Hold == HoldExpired:
 		s.Hold = ""
 	case ev.Step == HoldExpired, ev.Step == HoldOutlived && s.Busy != "":

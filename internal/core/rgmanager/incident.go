@@ -87,7 +87,7 @@ func (m *Manager) noteStopper(s *service, j *job) {
 		return
 	}
 	s.StoppedBy = ""
-	takesOut := j.Kind == disable || j.Kind == remove && m.protocol >= featureFailedRemoval
+	takesOut := j.Kind == disable || j.Kind == remove
 	requested := j.Kind == stop && j.Request != nil || takesOut && s.State == cluster.Failed
 	if s.Owner == 0 && (requested || j.Kind == recovery) {
 		s.StoppedBy = j.Kind

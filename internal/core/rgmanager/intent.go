@@ -25,7 +25,7 @@ type Intent struct {
 	// Watchdogs survives a cold start too, so that a node can be fenced by its watchdog after one.
 	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
 	// OutageLimits survives a cold start for the same reason.
-	OutageLimits map[cluster.NodeID]int64 `json:",omitempty" since:"14"`
+	OutageLimits map[cluster.NodeID]int64 `json:",omitempty"`
 	// Rolling is the latest rolling reboot. A cold start stops it.
 	Rolling *rollingReboot `json:",omitempty"`
 }

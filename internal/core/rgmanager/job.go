@@ -285,7 +285,7 @@ func (m *Manager) sendStop(s *service, op Op) {
 
 // askedFor reports whether an administrator has requested the job of a VM, and it is of one of the kinds.
 func (m *Manager) askedFor(s *service, kinds ...kind) bool {
-	return m.TracksDisks() && s.conf.VM != nil && s.Job.Request != nil && slices.Contains(kinds, s.Job.Kind)
+	return s.conf.VM != nil && s.Job.Request != nil && slices.Contains(kinds, s.Job.Kind)
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s, %s on %d", j.Kind, j.Phase, j.Node) }

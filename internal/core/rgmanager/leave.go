@@ -116,7 +116,7 @@ func (m *Manager) vacate(s *service) {
 		m.limitShutdownWait(id)
 		return
 	}
-	ended := !s.MayRun.Has(id) && m.protocol >= featureQuietMaintenance // maintenance mode has not recovered it
+	ended := !s.MayRun.Has(id) // maintenance mode has not recovered it
 	mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !m.endsWithHost(s, id) && !ended
 	if mayMigrate && m.pinned(s, forShutdown) == unpinned {
 		if len(m.blockers(s, id)) > 0 {

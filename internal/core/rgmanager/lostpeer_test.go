@@ -23,7 +23,7 @@ func TestChangesWaitUntilALostNodeWouldNotice(t *testing.T) {
 		"the time passes":    func(m *Manager, _ Fence) { expire(t, m, absenceTimer) },
 		"the node is fenced": func(m *Manager, f Fence) { m.Step(Fenced{Op: f.Op, Victim: f.Victim}) },
 	} {
-		m := formedPair(t, 13, 1, powerMethod(0), powerMethod(0))
+		m := formedPair(t, 1, powerMethod(0), powerMethod(0))
 		fence := actionsOf[Fence](m.Step(alone(m, 1)))[0]
 		if !m.MayResumeUnaware() || m.EpochStampDurable() {
 			t.Errorf("%s: a change is acknowledged at once", name)
@@ -37,7 +37,7 @@ func TestChangesWaitUntilALostNodeWouldNotice(t *testing.T) {
 func TestAcknowledgementIsRefusedWhileTheNodeAnswers(t *testing.T) {
 	for _, finding := range []Finding{FindingRunning, FindingGuests, FindingWaiting} {
 		m, _ := twoMembers(t, "<fence>"+powerMethod(0)+"</fence>", `<cman two_node="1" expected_votes="1"/><fencedevices><fencedevice name="bmc" agent="fence_ipmilan"/></fencedevices>`)
-		m.Step(View{Online: cluster.NodeIDs{2}, Members: []Member{{Node: 2}}, Quorate: true, Protocol: 13, LastKnown: map[cluster.NodeID]LastKnown{2: {}}})
+		m.Step(View{Online: cluster.NodeIDs{2}, Members: []Member{{Node: 2}}, Quorate: true, Protocol: NewestProtocol, LastKnown: map[cluster.NodeID]LastKnown{2: {}}})
 		acknowledge := func(found Finding) cluster.Result {
 			m.Step(Inquired{Op: actionsOf[Inquire](expire(t, m, inquiryTimer))[0].Op, About: 1, Finding: found})
 			if shown := m.Status(2).Fencing[0].Running; shown != (found != FindingNone) {

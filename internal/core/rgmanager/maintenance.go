@@ -116,9 +116,7 @@ func (m *Manager) switchMaintenance(r Request) {
 		return
 	}
 	m.Maintenance.Disarmed = slices.Clone(m.nodeIDs()) // include offline nodes, which may join later
-	if m.protocol >= featureDisarm {
-		m.Tracker.Stamp(m.quorumView()) // a restored node would rely on the watchdogs
-	}
+	m.Tracker.Stamp(m.quorumView())                    // a restored node would rely on the watchdogs
 	m.intentChanged()
 }
 
@@ -127,7 +125,7 @@ func (m *Manager) switchMaintenance(r Request) {
 func (m *Manager) awaitsDisarmedStamp() bool {
 	entering := m.Switch.Request.Verb == cluster.MaintenanceOn && !m.Maintenance.On
 	votes := m.anyNode(func(n *node) bool { return n.isMember() && !n.DeviceLost })
-	return entering && votes && m.AwaitsDiskEpoch() && m.protocol >= featureDisarm
+	return entering && votes && m.AwaitsDiskEpoch()
 }
 
 func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {

@@ -22,7 +22,7 @@ type ManualStart struct {
 	// Incoming is set if libvirt has announced a migration of the domain.
 	Incoming bool `json:",omitempty"`
 	// Borrows is set for another domain, such as a repair tool's, that may use the disks of disabled VMs.
-	Borrows bool `json:",omitempty" since:"14"`
+	Borrows bool `json:",omitempty"`
 }
 
 func (ManualStart) kind() string { return "manual start" }
@@ -41,7 +41,7 @@ func (m *Manager) manualStart(ev ManualStart) {
 		m.do(Reply{On: ev.From, ID: ev.ID})
 		return
 	}
-	if ev.Borrows && m.TracksDisks() && !slices.ContainsFunc(ev.Rivals, m.needsDisks) {
+	if ev.Borrows && !slices.ContainsFunc(ev.Rivals, m.needsDisks) {
 		m.addHistory(cluster.Entry{Service: s.name, What: "lend-disk", From: ev.From, Reason: "another domain uses a disk of the disabled VM"})
 		m.do(Reply{On: ev.From, ID: ev.ID})
 		return

@@ -16,7 +16,7 @@ import (
 
 // forbidden returns the class of the problems of node `to` that rule out a move of a VM from node `from`.
 func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func(*cluster.Problem) bool {
-	hooks := m.node(to).Health.Hooks && !m.keepsTrials(s)
+	hooks := m.node(to).Health.Hooks && !s.isTree()
 	return cluster.Move{Live: live, FromLocal: m.hasProblem(s, from, isUnshared), Hooks: hooks}.Forbids
 }
 
@@ -64,7 +64,7 @@ func (m *Manager) refusedAtHome(s *service, j *job) bool {
 
 // relocatesRunning reports whether a job stops a running service in order to start it on another node.
 func (m *Manager) relocatesRunning(s *service, j *job, from cluster.NodeID) bool {
-	return j.Kind == relocate && (s.conf.VM != nil || m.ChecksServices()) && from != 0 && j.Target != from
+	return j.Kind == relocate && from != 0 && j.Target != from
 }
 
 // destinations returns the nodes for which a job would stop a running VM. One of them must be fit for it.

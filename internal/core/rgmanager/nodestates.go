@@ -31,7 +31,7 @@ type NodeStates struct {
 	// FabricFenced holds the boot IDs of the fabric-fenced nodes.
 	FabricFenced map[cluster.NodeID]string `json:"CutOff,omitempty"`
 	// Failed lists the unfenced nodes that the members have seen fail.
-	Failed cluster.NodeIDs `json:",omitempty" since:"14"`
+	Failed cluster.NodeIDs `json:",omitempty"`
 }
 
 // Equal reports whether two attendances are the same.
@@ -79,7 +79,7 @@ func (m *Manager) NodeStates() NodeStates {
 	a := NodeStates{Ring: m.Ring, Nodes: map[cluster.NodeID]Presence{}, FabricFenced: map[cluster.NodeID]string{}}
 	for _, id := range m.nodeIDs() {
 		a.Nodes[id] = m.presence(id)
-		if n := m.node(id); n.SeenToFail && n.victim() && m.protocol >= featureOutage {
+		if n := m.node(id); n.SeenToFail && n.victim() {
 			a.Failed = a.Failed.With(id)
 		}
 		if n := m.node(id); n.down() && n.fabricFenced() {
@@ -121,7 +121,7 @@ func ChangesNodeStates(ev Event) bool {
 func (m *Manager) keepLastKnown(ev View) {
 	for _, r := range ev.LastKnown {
 		for id, n := range m.allNodes {
-			n.SeenToFail = n.SeenToFail || m.protocol >= featureOutage && r.sawFail(id)
+			n.SeenToFail = n.SeenToFail || r.sawFail(id)
 		}
 	}
 	switch {
@@ -131,7 +131,7 @@ func (m *Manager) keepLastKnown(ev View) {
 		m.LastKnown = maps.Clone(ev.LastKnown)
 	}
 	for id, r := range m.LastKnown {
-		r.NodeStates.Failed = nil // protocol 13 lacks this field
+		r.NodeStates.Failed = nil // SeenToFail holds it now
 		m.LastKnown[id] = r
 	}
 }

@@ -47,7 +47,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 		j.addReason(j.Fault)
 		m.failed(s, j.Node, ev.Failure)
 	}
-	j.declined = ev.Declined && m.TracksDisks()
+	j.declined = ev.Declined
 	switch j.Phase {
 	case starting:
 		if j.declined {
@@ -82,7 +82,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.stopRefused(s)
 			return
 		}
-		s.Trials.StopUnreliable = ev.Error != "" && m.keepsTrials(s) && (s.Trials.StopUnreliable || j.Phase == cleaning)
+		s.Trials.StopUnreliable = ev.Error != "" && s.isTree() && (s.Trials.StopUnreliable || j.Phase == cleaning)
 		if ev.Error != "" {
 			m.stopFailed(s, ev.Error)
 			return

@@ -2,7 +2,6 @@ package rgmanager
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -23,15 +22,13 @@ type OutageAccepted struct {
 	Limit   time.Duration
 }
 
-// Since returns the protocol version that the event needs.
-func (OutageAccepted) Since() int   { return featureOutage }
 func (OutageAccepted) kind() string { return "outage accepted" }
 func (e OutageAccepted) String() string {
 	return fmt.Sprintf("outage_timeout of version %d on %d", e.Version, e.Node)
 }
 
-// ridesOutages reports whether outage_timeout is set, and all members know that setting.
-func (m *Manager) ridesOutages() bool { return m.conf.OutageTimeout > 0 && m.protocol >= featureOutage }
+// ridesOutages reports whether outage_timeout is set.
+func (m *Manager) ridesOutages() bool { return m.conf.OutageTimeout > 0 }
 
 // Outage returns the deadlines that the members should use.
 func (m *Manager) Outage() timing.Outage {
@@ -92,19 +89,6 @@ func (m *Manager) endOutageLimit(id cluster.NodeID) {
 	if m.Quorate && m.OutageLimit(id) > 0 {
 		m.OutageLimits[id] = 0
 	}
-}
-
-// dropOutageLimits prepares the state for protocol 13, which cannot wait for a limit. The watchdog of an absent node
-// that has one no longer counts.
-func (m *Manager) dropOutageLimits() {
-	maps.DeleteFunc(m.Timers, func(_ uint64, w *timer) bool { return w.Purpose == outageTimer })
-	for id, n := range m.allNodes {
-		if m.OutageLimit(id) > 0 && !n.isMember() && !n.down() {
-			n.Watchdog = 0
-			delete(m.Watchdogs, id)
-		}
-	}
-	m.OutageLimits = nil
 }
 
 // outageWait returns how long after its loss a node may keep its services because of outage_timeout.

@@ -28,7 +28,7 @@ func (m *Manager) longestOutage(id cluster.NodeID) time.Duration {
 // awaitsReturn reports whether a victim's delay allows for the end of an outage.
 func (m *Manager) awaitsReturn(id cluster.NodeID, delay time.Duration) bool {
 	n, lengthened := m.node(id), delay > max(m.conf.FenceDaemon.PostFailDelay, inquiryPause)
-	return n.SeenToFail && !n.Online && lengthened && !m.conf.TwoNode && m.protocol >= featureOutage
+	return n.SeenToFail && !n.Online && lengthened && !m.conf.TwoNode
 }
 
 // askIfOff asks once about such a victim.
@@ -43,7 +43,7 @@ func (m *Manager) askIfOff(id cluster.NodeID, delay time.Duration) {
 func (m *Manager) adjustDelay(ev Inquired) {
 	n, delay := m.node(ev.About), m.conf.FenceDaemon.PostFailDelay
 	switch {
-	case n.State != fencePending || n.Victim.Attempts > 0 || !n.SeenToFail || m.protocol < featureOutage:
+	case n.State != fencePending || n.Victim.Attempts > 0 || !n.SeenToFail:
 		return
 	case ev.Finding == FindingOff:
 	case ev.DeviceAnswers:

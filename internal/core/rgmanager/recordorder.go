@@ -87,7 +87,7 @@ func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 // cannot detect its own restore, so that state could win against the newer record of a node that is still booting.
 // The VM waits for that node or its fencing anyway.
 func (m *Manager) awaitsAbsentRecord(s *service, id cluster.NodeID) bool {
-	if s.State != cluster.Uninitialized || m.conf.DisjointQuorums() || m.protocol < featureReadStamp {
+	if s.State != cluster.Uninitialized || m.conf.DisjointQuorums() {
 		return false
 	}
 	runsHere := m.node(id).hasReported() && s.MayRun.Has(id)
@@ -123,7 +123,7 @@ func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.Recor
 	// The only node that had the cluster's version has replaced it with its successor, so nothing else is left.
 	continued := len(r.Stored) == 0 && ours.Holder == id && theirs.Holder == id && theirs.Generation > ours.Generation
 	switch {
-	case numberedAlike(ours, theirs) && !m.inUse(name) && m.protocol >= featureReadStamp:
+	case numberedAlike(ours, theirs) && !m.inUse(name):
 		if ours.Holder == 0 {
 			m.setVMRecord(name, vmRecord{Version: theirs})
 		}
@@ -185,7 +185,7 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 		case supersedes:
 			m.renumber(s.name, r.Version.Term, 0, len(r.Stored) > 0)
 			s.DefinedOn = 0
-		case r.Version.Holder == holder && m.protocol >= featureReadStamp:
+		case r.Version.Holder == holder:
 			r.HolderLacks = true
 			m.VMRecords[s.name] = r
 		}
@@ -198,7 +198,7 @@ func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
 	for _, name := range slices.Sorted(maps.Keys(had)) { // a VM outside cluster.conf may be added again
 		r := m.VMRecords[name]
 		lostIt := had[name] && r.Version.Holder == ev.Node && !r.Stored.Has(ev.Node)
-		if m.Services[name] == nil && lostIt && len(r.Stored) > 0 && m.protocol >= featureReadStamp {
+		if m.Services[name] == nil && lostIt && len(r.Stored) > 0 {
 			m.renumber(name, r.Version.Term, 0, true)
 		}
 	}

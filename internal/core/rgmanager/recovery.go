@@ -33,7 +33,7 @@ func (m *Manager) broken(ev Broken) {
 		m.later(func() { m.broken(ev) })
 		return
 	}
-	if ev.Killed && m.protocol >= featureKilled && len(s.DuplicateOn) == 0 {
+	if ev.Killed && len(s.DuplicateOn) == 0 {
 		m.begin(s, &job{Kind: restart, Origin: ev.Node, Why: reason.New(whyKilled, m.nodeName(ev.Node))})
 		return
 	}
@@ -98,7 +98,7 @@ func (m *Manager) recover(s *service) {
 		m.note(j.Origin, "warning", "Not initiating failover of %s: Resource groups locked!", s.name)
 		m.transition(s, cluster.Stopped)
 		m.finish(s, cluster.TryAgain)
-	case m.inMaintenance() && m.protocol >= featureQuietMaintenance: // a migration has found the VM stopped
+	case m.inMaintenance(): // a migration has found the VM stopped
 		m.transition(s, cluster.Stopped)
 		m.finish(s, cluster.TryAgain)
 	case !m.dependencyMet(s):

@@ -30,7 +30,7 @@ func (m *Manager) lagUnstamped() bool {
 		}
 		return m.Roster.Of(id) == epoch.Lagging && m.AwaitsDiskEpoch()
 	}
-	return m.protocol >= featureReadStamp && m.WritesEpochStamp() && slices.ContainsFunc(m.nodesWhere((*node).isMember), lags)
+	return m.WritesEpochStamp() && slices.ContainsFunc(m.nodesWhere((*node).isMember), lags)
 }
 
 // quorumView is like Manager.epochView, but omits the per-node facts. That makes it cheap enough for the
@@ -61,7 +61,7 @@ func (m *Manager) missingRecords(id cluster.NodeID) (missing epoch.Missing) {
 		record := m.VMRecords[r.Service]
 		missing.Any = true
 		// A holder that cannot store this generation can have stored an earlier one, which the node lacks too.
-		inMemory := r.Version.Holder != id && m.node(r.Version.Holder).isMember() && m.protocol >= featureReadStamp
+		inMemory := r.Version.Holder != id && m.node(r.Version.Holder).isMember()
 		missing.Obtainable = missing.Obtainable || len(record.Stored) > 0 || record.Renumbered || inMemory
 		missing.InTransit = missing.InTransit || m.node(r.Version.Holder).isMember()
 	}

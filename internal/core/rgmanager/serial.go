@@ -39,7 +39,7 @@ func (m *Manager) stampUnconfirmedSerial(left cluster.NodeIDs) {
 		n := m.node(id)
 		return !n.isMember() && n.Stored.Serial < m.RevisionToStore().Serial
 	}
-	if m.protocol >= featureReadStamp && m.anyNode((*node).stays) && slices.ContainsFunc(left, unconfirmed) {
+	if m.anyNode((*node).stays) && slices.ContainsFunc(left, unconfirmed) {
 		m.Tracker.StateChanged(m.epochView())
 	}
 }
@@ -49,7 +49,7 @@ func (m *Manager) stampUnconfirmedSerial(left cluster.NodeIDs) {
 func (m *Manager) markRestored() {
 	for id, n := range m.allNodes {
 		behind := max(n.Brought, n.Stored.Serial) < m.Stale.DiskSerial
-		if n.isMember() && behind && m.Roster.Of(id) == epoch.Complete && m.protocol >= featureReadStamp {
+		if n.isMember() && behind && m.Roster.Of(id) == epoch.Complete {
 			n.Restored, m.Roster = true, m.Roster.Rejoining(id)
 		}
 	}

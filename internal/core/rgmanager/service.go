@@ -23,7 +23,7 @@ type service struct {
 	Demand demand `json:",omitzero"`
 	// Load is zero while balancing by load is off.
 	Load   vmLoad `json:",omitzero"`
-	Trials trials `json:",omitzero" since:"14"`
+	Trials trials `json:",omitzero"`
 	// booked lists the nodes on which Manager.ledger counts the service's memory and CPUs as allocated.
 	booked cluster.NodeIDs
 	// mayBeQueued saves a scan of Manager.Queued: if it is false, the service is not in that list.
@@ -118,7 +118,7 @@ type activity struct {
 	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
 	// Hold is the step of a hold that is or may become an incident, or "".
-	Hold HoldStep `json:",omitempty" since:"14"`
+	Hold HoldStep `json:",omitempty"`
 	// Offers lists the nodes to which the VM fails back when it is no longer busy.
 	Offers cluster.NodeIDs `json:",omitempty"`
 	// StuckOn is the owner from which the latest job could not drain or return the service. The move is repeated only
@@ -130,7 +130,7 @@ type activity struct {
 	Backoff    backoff `json:",omitzero"`
 	FaultTimer Op      `json:",omitzero"`
 	// Unready is set from the expiry of ready_timeout until the guest is ready. It delays nothing.
-	Unready bool `json:",omitempty" since:"14"`
+	Unready bool `json:",omitempty"`
 	// Boot and Turn are the service's part in the start order.
 	Boot boot      `json:",omitzero"`
 	Turn startTurn `json:",omitzero"`

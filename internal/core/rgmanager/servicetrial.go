@@ -25,14 +25,12 @@ type trials struct {
 	StopUnreliable bool `json:",omitempty"`
 }
 
-// ChecksServices reports whether all members apply the rules for VMs to <service>s too.
-func (m *Manager) ChecksServices() bool { return m.protocol >= featureServices }
-
-func (m *Manager) keepsTrials(s *service) bool { return s.conf.VM == nil && m.ChecksServices() }
+// isTree reports whether a service is a <service>, and not a VM.
+func (s *service) isTree() bool { return s.conf.VM == nil }
 
 // noteStart records that a service runs on a node, or the error of its start there.
 func (m *Manager) noteStart(s *service, id cluster.NodeID, failure string) {
-	if !m.keepsTrials(s) {
+	if !s.isTree() {
 		return
 	}
 	t := &s.Trials
@@ -51,7 +49,7 @@ func (m *Manager) noteStart(s *service, id cluster.NodeID, failure string) {
 
 // reviseTrials applies a node's new health report. A failed start no longer counts once a known cause has ended.
 func (m *Manager) reviseTrials(id cluster.NodeID, before *health) {
-	for _, s := range filter(m.order, m.keepsTrials) {
+	for _, s := range filter(m.order, (*service).isTree) {
 		accounts, earlier := m.factsOn(s, id).Accounts, before.Services[s.name].Accounts
 		if s.Trials.RanOn == id && accounts != "" {
 			s.Trials.Accounts = accounts

@@ -10,7 +10,7 @@ import (
 
 // formedPair returns a two_node cluster in which node `owner` runs a VM, or none if that is 0. The other arguments
 // are the nodes' fence methods.
-func formedPair(t *testing.T, protocol int, owner cluster.NodeID, fence1, fence2 string) *Manager {
+func formedPair(t *testing.T, owner cluster.NodeID, fence1, fence2 string) *Manager {
 	m, err := New(fmt.Sprintf(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1" stale_state="wait"/><clusternodes>
 <clusternode name="node1" nodeid="1"><fence>%s</fence></clusternode><clusternode name="node2" nodeid="2"><fence>%s</fence></clusternode></clusternodes>
 <fencedevices><fencedevice name="bmc" agent="fence_ipmilan"/><fencedevice name="kdump" agent="fence_kdump"/></fencedevices>
@@ -18,7 +18,7 @@ func formedPair(t *testing.T, protocol int, owner cluster.NodeID, fence1, fence2
 	if err != nil {
 		t.Fatal(err)
 	}
-	view := View{Ring: cluster.RingID{Node: 1, Seq: 4}, Online: cluster.NodeIDs{1, 2}, Members: []Member{{Node: 1}, {Node: 2}}, Quorate: true, Protocol: protocol}
+	view := View{Ring: cluster.RingID{Node: 1, Seq: 4}, Online: cluster.NodeIDs{1, 2}, Members: []Member{{Node: 1}, {Node: 2}}, Quorate: true, Protocol: NewestProtocol}
 	for _, p := range actionsOf[Probe](m.Step(view)) {
 		probed := Probed{Op: p.Op, Node: p.On}
 		if p.On == owner {
@@ -44,25 +44,24 @@ func TestLoserOfASplitWaits(t *testing.T) {
 	plain := powerMethod(0)
 	for _, tt := range []struct {
 		name           string
-		protocol       int
 		owner          cluster.NodeID
 		drained        cluster.NodeIDs
 		fence1, fence2 string
 		want           [2]time.Duration // seconds that node1 and node2 wait
 	}{
-		{"a tie", 13, 0, nil, plain, plain, [2]time.Duration{0, 5}},
-		{"node2 has the guest", 13, 2, nil, plain, plain, [2]time.Duration{5, 0}},
-		{"equal delays choose nobody", 13, 2, nil, powerMethod(7), powerMethod(7), [2]time.Duration{5, 0}},
-		{"a delay chooses node1", 13, 2, nil, powerMethod(2), plain, [2]time.Duration{0, 0}},
-		{"a delay behind kdump", 13, 2, nil, kdump + powerMethod(5), kdump + plain, [2]time.Duration{0, 0}},
-		{"a drained node with the guest", 13, 1, cluster.NodeIDs{1}, plain, plain, [2]time.Duration{5, 0}},
-		{"the chosen winner is drained", 13, 2, cluster.NodeIDs{1}, powerMethod(15), plain, [2]time.Duration{20, 0}},
-		{"the chosen loser is drained", 13, 1, cluster.NodeIDs{2}, powerMethod(15), plain, [2]time.Duration{0, 0}},
-		{"both are drained", 13, 2, cluster.NodeIDs{1, 2}, plain, plain, [2]time.Duration{5, 0}},
-		{"the peer cannot fence node1", 13, 2, nil, "", plain, [2]time.Duration{0, 0}},
+		{"a tie", 0, nil, plain, plain, [2]time.Duration{0, 5}},
+		{"node2 has the guest", 2, nil, plain, plain, [2]time.Duration{5, 0}},
+		{"equal delays choose nobody", 2, nil, powerMethod(7), powerMethod(7), [2]time.Duration{5, 0}},
+		{"a delay chooses node1", 2, nil, powerMethod(2), plain, [2]time.Duration{0, 0}},
+		{"a delay behind kdump", 2, nil, kdump + powerMethod(5), kdump + plain, [2]time.Duration{0, 0}},
+		{"a drained node with the guest", 1, cluster.NodeIDs{1}, plain, plain, [2]time.Duration{5, 0}},
+		{"the chosen winner is drained", 2, cluster.NodeIDs{1}, powerMethod(15), plain, [2]time.Duration{20, 0}},
+		{"the chosen loser is drained", 1, cluster.NodeIDs{2}, powerMethod(15), plain, [2]time.Duration{0, 0}},
+		{"both are drained", 2, cluster.NodeIDs{1, 2}, plain, plain, [2]time.Duration{5, 0}},
+		{"the peer cannot fence node1", 2, nil, "", plain, [2]time.Duration{0, 0}},
 	} {
 		for i, want := range tt.want {
-			m, id := formedPair(t, tt.protocol, tt.owner, tt.fence1, tt.fence2), cluster.NodeID(i+1)
+			m, id := formedPair(t, tt.owner, tt.fence1, tt.fence2), cluster.NodeID(i+1)
 			for _, drained := range tt.drained {
 				m.node(drained).Drained = true
 			}

@@ -18,15 +18,7 @@ type DiskEpoch struct {
 	Missed uint64 `json:",omitempty"`
 	Serial Time   `json:",omitempty"`
 	// Unreadable is set in place of a stamp if the sender has given up.
-	Unreadable bool `json:",omitempty" since:"14"`
-}
-
-// Since returns the protocol version that the event needs.
-func (e DiskEpoch) Since() int {
-	if e.Unreadable {
-		return featureReadStamp
-	}
-	return 0
+	Unreadable bool `json:",omitempty"`
 }
 
 func (DiskEpoch) kind() string     { return "disk epoch" }
@@ -46,7 +38,7 @@ func (m *Manager) diskEpochRead(ev DiskEpoch) {
 }
 
 // allBehindDisk reports whether a quorum of all nodes has read an epoch that none of them has. It has then formed
-// while the disk was unreadable, or with protocol 13.
+// while the disk was unreadable.
 func (m *Manager) allBehindDisk(ev DiskEpoch) bool {
 	complete := m.Quorate && len(m.nodesWhere((*node).isMember)) == len(m.nodeIDs())
 	awaited := ev.Ring == m.Ring && m.AwaitsDiskEpoch()
@@ -113,7 +105,7 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 // is the highest epoch that a member has stored. `forming` is false for a quorum that continues.
 func (m *Manager) mayBeStale(latest uint64, forming bool) bool {
 	v := m.epochView()
-	v.AlwaysReadsStamp = forming && m.protocol >= featureReadStamp
+	v.AlwaysReadsStamp = forming
 	if v.AlwaysReadsStamp {
 		v.Serial = min(v.Serial, m.syncedSerial())
 	}

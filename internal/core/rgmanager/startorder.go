@@ -210,7 +210,7 @@ func (m *Manager) turnOver(s *service) {
 	m.note(0, "warning", "%s is %s", s.name, text)
 	m.addHistory(cluster.Entry{Service: s.name, What: "ready", To: s.Owner, Result: cluster.Warning, Reason: text})
 	s.Turn = startTurn{Over: true}
-	s.Unready = m.protocol >= featureUnready && (s.Unready || s.booting() && s.Boot.Delay == (Op{}))
+	s.Unready = s.Unready || s.booting() && s.Boot.Delay == (Op{})
 	m.endBoot(s)
 }
 

@@ -69,9 +69,9 @@ type state struct {
 	// Watchdogs holds the latest watchdog timeout of each node that has one, in milliseconds.
 	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
 	// OutageLimits holds the timing.Outage.Limit of each node that has been a member with one, in milliseconds.
-	OutageLimits map[cluster.NodeID]int64 `json:",omitempty" since:"14"`
+	OutageLimits map[cluster.NodeID]int64 `json:",omitempty"`
 	// RepairedAt is when a fault last ended that may have hit all nodes.
-	RepairedAt Time `json:",omitempty" since:"14"`
+	RepairedAt Time `json:",omitempty"`
 	// LastKnown holds what the members of a new cluster have stored, until their first quorum forms.
 	LastKnown map[cluster.NodeID]LastKnown `json:"Recalled,omitempty"`
 	// RecordKeys has the keys with which records are encrypted for the members.
@@ -147,12 +147,12 @@ type node struct {
 	// Stored is the version of the persistent settings (Intent) that the node's current cmand has written to disk.
 	Stored Revision `json:",omitzero"`
 	// Brought is the Member.Serial with which the node has joined. Restored is set if the stamp was ahead of that.
-	Brought  Time `json:",omitempty" since:"14"`
-	Restored bool `json:",omitempty" since:"14"`
+	Brought  Time `json:",omitempty"`
+	Restored bool `json:",omitempty"`
 	// Rebooted is set if the node has booted since an earlier cmand on it reported its VM records.
-	Rebooted bool `json:",omitempty" since:"14"`
+	Rebooted bool `json:",omitempty"`
 	// FormerOutageLimit is the longest outage_timeout that an absent node without an entry in OutageLimits may have.
-	FormerOutageLimit time.Duration `json:",omitempty" since:"14"`
+	FormerOutageLimit time.Duration `json:",omitempty"`
 	// Drain holds the drain or undrain requests for the node that have not been answered yet.
 	Drain *drain `json:",omitempty"`
 

@@ -27,7 +27,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 		return s.Owner == id
 	case len(s.MayRun) > 1 && all(s.MayRun, func(id cluster.NodeID) bool { return m.node(id).hasReported() }):
 		return false // the service may be active on multiple nodes, and all of them can be queried
-	case len(m.nodesAmong(s.MayRun, (*node).hasReported)) > 1 && m.protocol >= featureEarlyDuplicate:
+	case len(m.nodesAmong(s.MayRun, (*node).hasReported)) > 1:
 		return false // the alarm does not wait for the fencing of a third node
 	}
 	return s.MayRun.Has(id)

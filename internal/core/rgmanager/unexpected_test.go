@@ -39,7 +39,6 @@ func TestStartingDomainIsNoDuplicate(t *testing.T) {
 	}
 }
 
-// The rule of protocol 13 is separate, and applies during a rolling upgrade.
 func TestPossibleDuplicateIsUnexpectedInEachProtocol(t *testing.T) {
 	for protocol := OldestProtocol; protocol <= NewestProtocol; protocol++ {
 		m := large(t, 2, 1)

@@ -25,7 +25,7 @@ type vmRecord struct {
 	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
 	HolderHad uint64 `json:",omitempty"`
 	// HolderLacks is set if the holder has joined without this version, until another node has reported it.
-	HolderLacks bool `json:",omitempty" since:"14"`
+	HolderLacks bool `json:",omitempty"`
 }
 
 // recordKey is the public key of one cmand process.
@@ -236,7 +236,7 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
 			// Only a write that had failed before this quorum can bring an unknown version.
-			if theirs := ev.Stored[name]; theirs.Compare(m.VMRecords[name].Version) > 0 && m.protocol >= featureReadStamp {
+			if theirs := ev.Stored[name]; theirs.Compare(m.VMRecords[name].Version) > 0 {
 				m.reconcile(name, ev.Node, theirs)
 			} else {
 				m.recordStored(name, ev.Node, theirs)
@@ -270,7 +270,7 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 		}
 		// A write that had failed can succeed after the inventories, and bring a generation that its holder has lost.
 		reported := m.node(version.Holder).isMember() && !m.AwaitsInventory(version.Holder)
-		r = vmRecord{Version: version, HolderLacks: reported && m.protocol >= featureReadStamp}
+		r = vmRecord{Version: version, HolderLacks: reported}
 	}
 	othersWait := r.Renumbered
 	r.Stored, r.Renumbered = r.Stored.With(id), false

@@ -87,7 +87,7 @@ func (m *Manager) markLeftBehind(s *service) {
 	_, marked := m.Unwatched[s.name]
 	holder := m.holder(s.name)
 	leftBehind := s.MayRun.Has(holder) && !m.node(holder).isMember()
-	if leftBehind && !marked && m.protocol >= featureFailedRemoval {
+	if leftBehind && !marked {
 		m.markUnwatched(s.name, holder)
 	}
 }
@@ -96,7 +96,7 @@ func (m *Manager) markLeftBehind(s *service) {
 // a VM that the node does not manage.
 func (m *Manager) suspectHolder(id cluster.NodeID) {
 	for _, s := range m.order {
-		if s.State != cluster.Started && m.awaitedHolder(s.name) == id && m.protocol >= featureFailedRemoval {
+		if s.State != cluster.Started && m.awaitedHolder(s.name) == id {
 			s.suspect(id)
 		}
 	}

@@ -38,7 +38,7 @@ func (m *Manager) watchdogKeepsLocks(victim cluster.NodeID) bool {
 // seen may since have given up its watchdog in another quorum.
 func (m *Manager) restoreWatchdogs() {
 	for id, n := range m.allNodes {
-		weakened := !n.isMember() && weaker(m.Watchdogs[id], n.Watchdog) && m.protocol >= featureDisarm
+		weakened := !n.isMember() && weaker(m.Watchdogs[id], n.Watchdog)
 		if n.Incarnation == 0 || weakened {
 			n.Watchdog = m.Watchdogs[id]
 		}
@@ -53,7 +53,7 @@ func (m *Manager) LeavesBehind(id cluster.NodeID) bool { return len(m.leftBehind
 
 // withdrawWatchdogs has the members store that a node has no watchdog, if it is about to leave services behind.
 func (m *Manager) withdrawWatchdogs() {
-	if !m.Quorate || m.protocol < featureDisarm {
+	if !m.Quorate {
 		return
 	}
 	for id, n := range m.allNodes {
@@ -68,7 +68,7 @@ func (m *Manager) withdrawWatchdogs() {
 
 // awaitsWithdrawal reports whether a leaving node still needs the quorum to store that it has no watchdog.
 func (m *Manager) awaitsWithdrawal() bool {
-	return m.protocol >= featureDisarm && m.anyNode(func(n *node) bool { return n.State == leaving && n.watchdogUnstored() })
+	return m.anyNode(func(n *node) bool { return n.State == leaving && n.watchdogUnstored() })
 }
 
 // mayDisarm reports whether neither this quorum nor a later one can rely on a member's watchdog.

@@ -92,24 +92,17 @@ type NodeHealth struct {
 	// Passthrough lists the VMs whose guests see the host's CPU, sorted.
 	Passthrough []string `json:",omitempty"`
 	// Services has an entry for each <service> that the node has checked.
-	Services map[string]ServiceFacts `json:",omitempty" since:"14"`
+	Services map[string]ServiceFacts `json:",omitempty"`
 	// Locked lists the VMs whose locks the node could not release, because the storage of their volumes fails. It is sorted.
-	Locked []string `json:",omitempty" since:"14"`
+	Locked []string `json:",omitempty"`
 	// Rivals has, for each VM with a disk that is not its own, the other services that use that disk.
-	Rivals map[string][]string `json:",omitempty" since:"14"`
+	Rivals map[string][]string `json:",omitempty"`
 	// Degraded lists the multipath devices that have lost some of their paths.
-	Degraded []string `json:",omitempty" since:"14"`
+	Degraded []string `json:",omitempty"`
 }
 
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
 func IsTree(service string) bool { return strings.HasPrefix(service, "service:") }
-
-// Protocol13 returns the part of the report that release 0.6 knows.
-func (h NodeHealth) Protocol13() NodeHealth {
-	h.Problems = slices.DeleteFunc(slices.Clone(h.Problems), func(p Problem) bool { return slices.ContainsFunc(p.Services, IsTree) })
-	h.Services, h.Locked, h.Rivals, h.Degraded = nil, nil, nil, nil
-	return h
-}
 
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
 func DifferentCPUs(a, b string) bool { return a != b && a != "" && b != "" }

@@ -180,7 +180,7 @@ func TestMaintenanceWinnerDies(t *testing.T) {
 	p.awaitGuests(t, p.host2, p.guests...)
 }
 
-// TestCutOffDuringAnUpgrade cuts off the upgraded node of a pair. Its peer does not know outage_timeout.
+// TestCutOffDuringAnUpgrade cuts off the upgraded node of a pair. Its peer runs the previous release.
 func TestCutOffDuringAnUpgrade(t *testing.T) {
 	prereq.Long(t)
 	l := rack(t, 2, programs(t)...)
@@ -188,7 +188,6 @@ func TestCutOffDuringAnUpgrade(t *testing.T) {
 	p := witnessPairIn(t, l, "vm1")
 	p.form(t)
 	p.place(t, p.host2, p.guests...)
-	awaitMatch(t, p.host2, "outage_timeout is not in effect: a member runs release 0.6", "cmand", "doctor", "--local")
 	setBMCs(t, false, p.host2)
 	p.setPorts(t, false, true, p.host2)
 	p.awaitEnd(t, p.host2, p.guests[0])

@@ -382,11 +382,11 @@ var exemptions = []exemption{
 		applies: func(_ *Sim, c subject) bool { return c.operation == "stop" && c.process.core.Manager().Stopping },
 	}, {
 		name: "leaves-armed", from: []check{i11Operation},
-		reason: "No quorum could store that a leaving node disarms, or a member has release 0.6. The watchdog would kill the frozen service.",
+		reason: "No quorum could store that a leaving node disarms. The watchdog would kill the frozen service.",
 		ends:   "when that cmand has ended",
 		applies: func(_ *Sim, c subject) bool {
 			core, m := c.process.core, c.process.core.Manager()
-			unstored := !m.Quorate || !m.Leaves(c.process.h.ID) || m.Protocol() == 13 || m.Nodes[c.process.h.ID].WatchdogChanged.Serial != 0
+			unstored := !m.Quorate || !m.Leaves(c.process.h.ID) || m.Nodes[c.process.h.ID].WatchdogChanged.Serial != 0
 			return c.operation == "stop" && core.Leaving() && !core.MayDisarm() && unstored
 		},
 	}, {
@@ -448,7 +448,7 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "untraceable-restore", from: []check{i13Start},
-		reason: "A restored node lacks only records that were acknowledged later than 2 s before the last quorate heartbeat on the witness, or its quorum has formed by the rules of release 0.6.",
+		reason: "A restored node lacks only records that were acknowledged later than 2 s before the last quorate heartbeat on the witness.",
 		ends:   "when the peer joins, or the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool {
 			untraceable := s.set.hasWitness() && s.untraceable[c.service] == s.acknowledgedTPM[c.service]
@@ -456,11 +456,11 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "stamp-not-read", from: []check{i13Stamp},
-		reason: "The witness did not answer or was replaced by a copy, or a member has release 0.6.",
+		reason: "The witness did not answer or was replaced by a copy.",
 		ends:   onlyOnce,
-		applies: func(s *Sim, c subject) bool {
+		applies: func(s *Sim, _ subject) bool {
 			unread := func(h *host) bool { return s.recent(h.witness.stalledUntil) || h.witness.copied }
-			return slices.ContainsFunc(s.hosts, unread) || c.manager.Protocol() == 13
+			return slices.ContainsFunc(s.hosts, unread)
 		},
 	}, {
 		name: "epoch-reused", from: []check{i15Rollback},

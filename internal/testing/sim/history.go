@@ -250,9 +250,6 @@ func (s *Sim) noteUnreadStamp(m *rgmanager.Manager) {
 		clear(s.witnessed)
 		s.forgetImages(s.overwrittenWrites)
 		clear(s.overwrittenWrites)
-		if m.Protocol() == 13 { // release 0.6 decides, and a complete quorum of it reads no stamp
-			s.untraceable = maps.Clone(s.acknowledgedTPM)
-		}
 	}
 }
 

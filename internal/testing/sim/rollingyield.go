@@ -67,7 +67,7 @@ func (s *Sim) checkYield() {
 		}
 	}
 	h := s.reserve(st)
-	suspended := m.Maintenance.Active() || m.Stopping || m.Protocol() < 13
+	suspended := m.Maintenance.Active() || m.Stopping
 	stalled := s.openUntil > s.now || p.stalledUntil > s.now-brief
 	if h == nil || suspended || stalled {
 		return
