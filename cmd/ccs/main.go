@@ -30,7 +30,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	home, _ := os.UserHomeDir() // only -b needs the home directory
-	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), scripted: !getopt.Typed(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.AgentDir, runDir: filepath.Dir(wire.Socket)}
+	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), typed: getopt.Typed(stderr), scripted: !getopt.Attended(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.AgentDir, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
 		return getopt.Run(&syncHelp, args, stdout, stderr, func(ctx context.Context, args []string) int { return c.runSync(ctx, args[1:]) })
@@ -44,6 +44,7 @@ type command struct {
 	stdout, stderr io.Writer
 	terminal       bool // stderr is a terminal
 	scripted       bool // a script runs the command, even if on a terminal
+	typed          bool // a person has typed the command at a shell
 	home           string
 	host           func(ctx context.Context, name string) (host, error)
 	q              request

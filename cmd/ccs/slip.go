@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"os"
 	"slices"
 	"strings"
 
@@ -24,10 +25,12 @@ func (c *command) noteIgnored() error {
 		c.hint("Nothing was done, because no action was given. See ccs --help.")
 	default:
 		slip := cmp.Or(c.q.overridden, c.q.operandSlip(asked), c.q.optionSlip(asked))
-		if slip.Words != "" && c.terminal && !c.scripted && slices.ContainsFunc(asked, action.changesAnything) {
+		if slip.Words != "" && c.typed && slices.ContainsFunc(asked, action.changesAnything) {
 			return slip
 		} else if slip.Words != "" {
 			c.hint("Ignored %s.", slip.Words)
+		} else if c.q.has("activate") && !slices.ContainsFunc(asked, action.activates) {
+			c.hint("Ignored --activate: it applies to edits.")
 		}
 	}
 	if c.q.has("password") {
@@ -72,13 +75,27 @@ func (q request) form(asked []action) string {
 	return strings.Join(words, " ")
 }
 
+// repeats reports whether an operand only names the object of the action again. Such a word is no slip, because a
+// script that ends with exec counts as typed.
+func (q request) repeats(a action, word string) bool {
+	if a.name != "start" && a.name != "stop" {
+		return word == q.asked[a.name]
+	}
+	own, _ := os.Hostname()
+	short, _, _ := strings.Cut(own, ".")
+	if host := q.asked["host"]; q.has("host") && host != "localhost" {
+		return word == host
+	}
+	return word == own || word == short || word == "localhost"
+}
+
 func (q request) operandSlip(asked []action) getopt.Slip {
 	var ignored []string
 	form := q.form(asked)
 	for i, word := range q.operands {
 		if slices.ContainsFunc(asked, func(a action) bool { return a.uses(i, word) }) {
 			form += " " + word
-		} else {
+		} else if !q.repeats(asked[0], word) {
 			ignored = append(ignored, word)
 		}
 	}
@@ -113,6 +130,11 @@ func (a action) edits() bool {
 	return slices.ContainsFunc(verbs, func(verb string) bool { return strings.HasPrefix(a.name, verb) })
 }
 
+// activates reports whether an action activates a configuration, with --activate or by itself.
+func (a action) activates() bool {
+	return a.edits() || slices.Contains([]string{"releasevm", "retirenode", "setup", "joinnode", "change"}, a.name)
+}
+
 func (q request) optionSlip(asked []action) getopt.Slip {
 	without := func(option, why string) getopt.Slip {
 		return getopt.Slip{Words: option, Form: "the same without " + option + "; " + why}
@@ -125,15 +147,12 @@ func (q request) optionSlip(asked []action) getopt.Slip {
 	edits := slices.ContainsFunc(asked, action.edits)
 	sends := q.has("host") && (q.has("sync") || q.has("setconf"))
 	onlyFile := edits && q.has("file") && !sends
-	activatesAnyway := slices.ContainsFunc([]string{"releasevm", "retirenode", "setup", "joinnode", "change"}, q.has)
 	switch {
 	case onlyFile && q.has("host"):
 		return without("-h", "with -f, ccs changes only the file")
 	case !q.has("activate"):
 	case onlyFile || q.has("change") && q.has("file"):
 		return without("--activate", "with -f, ccs changes only the file")
-	case !edits && !activatesAnyway:
-		return without("--activate", "it applies to edits")
 	}
 	return getopt.Slip{}
 }

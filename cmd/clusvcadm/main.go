@@ -107,7 +107,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 		fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
 		return c.misused(program)
 	}
-	if cmp.Or(missingDash(args[1:]), findSlip(args[1:], c.compat.letters)).Refused(c.stderr, program) {
+	if cmp.Or(missingDash(args[1:]), findSlip(args[1:], c.compat.letters, c.agreesWithOwner(ctx))).Refused(c.stderr, program) {
 		return 1
 	}
 	q := options{dryRun: dryRun(args[1:], c.compat.letters), values: map[string]string{}, command: commandOf(args)}
@@ -161,7 +161,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 			return c.usage(program)
 		}
 		if verb := cluster.VerbOfOption("-" + string(opt.Letter)); verb != "" {
-			q.choosesTarget = opt.Long != "" || getopt.Typed(c.stderr)
+			q.choosesTarget = opt.Long != "" || getopt.Attended(c.stderr)
 			q.verb, q.service, q.bare = verb, fullName(opt.Arg), !strings.Contains(opt.Arg, ":")
 		}
 		if q.byDomain && q.target != nil {
@@ -244,7 +244,7 @@ func longOptionError(args []string, letters string) error {
 
 // misused follows the message about an invalid option. On a terminal, the usage would scroll that message away.
 func (c *command) misused(program string) int {
-	if getopt.IsTerminal(c.stdout) && getopt.Typed(c.stderr) {
+	if getopt.IsTerminal(c.stdout) && getopt.Attended(c.stderr) {
 		fmt.Fprintf(c.stderr, "%s --help lists all options.\n", program)
 		return 1
 	}

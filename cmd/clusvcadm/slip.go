@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -31,8 +32,9 @@ var longActions = []string{"drain", "undrain", "maintenance", "rebalance", "sync
 	"hold", "move-disk", "reset", "force-off", "pause", "resume"}
 
 // findSlip returns the words that the action would ignore. It needs a pass of its own, because -l and -u take effect
-// before later words are parsed.
-func findSlip(args []string, letters string) getopt.Slip {
+// before later words are parsed. A word that contradicts nothing is no slip, because a script that ends with exec
+// counts as typed. `isOwner` reports whether a name adds nothing to the place of a service.
+func findSlip(args []string, letters string, isOwner func(service, node string) bool) getopt.Slip {
 	program := "clusvcadm "
 	if dryRun(args, letters) {
 		program += "--dry-run "
@@ -60,7 +62,40 @@ func findSlip(args []string, letters string) getopt.Slip {
 	case len(actions) == 0 || actions[0].Letter == 'S':
 		return getopt.Slip{}
 	}
+	others, operands = withoutRedundant(actions[0], others, operands, isOwner)
 	return cmp.Or(actionSlip(program, actions[0], others, operands), getopt.Overridden(getopt.Parse(args, letters, long...), "--reboot"))
+}
+
+// withoutRedundant removes the words that only repeat what the action does anyway.
+func withoutRedundant(action getopt.Option, others []getopt.Option, operands []string, isOwner func(service, node string) bool) ([]getopt.Option, []string) {
+	inPlace := strings.ContainsRune("dsRZUc", rune(action.Letter)) || slices.Contains([]string{"reset", "force-off", "pause", "resume"}, action.Long)
+	namesOwner := func(word string) bool { return inPlace && isOwner(action.Arg, word) }
+	others = slices.CompactFunc(others, func(a, b getopt.Option) bool { return isTarget(a) && isTarget(b) && a.Arg == b.Arg })
+	others = slices.DeleteFunc(others, func(opt getopt.Option) bool {
+		followsDomain := opt.Letter == 'F' && (inPlace || action.Letter == 'r')
+		return followsDomain || isTarget(opt) && namesOwner(opt.Arg)
+	})
+	return others, slices.DeleteFunc(operands, func(word string) bool { return word == action.Arg || namesOwner(word) })
+}
+
+func isTarget(opt getopt.Option) bool { return opt.Letter == 'm' || opt.Letter == 'n' }
+
+// agreesWithOwner returns the function for findSlip. A service that runs nowhere agrees with the local node, on which a
+// restart would start it, and with its last owner. Only a typed command asks cmand.
+func (c *command) agreesWithOwner(ctx context.Context) func(service, node string) bool {
+	return func(service, node string) bool {
+		if !getopt.Typed(c.stderr) {
+			return false
+		}
+		st, err := c.client.Status(ctx)
+		if err != nil {
+			return false
+		}
+		s := st.Service(st.FindService(service))
+		m, err := findHost(st, node)
+		idle := s.Owner == 0 && (m.ID == s.LastOwner || m.ID == st.Local)
+		return err == nil && (m.ID == s.Owner || idle)
+	}
 }
 
 func actionSlip(program string, action getopt.Option, others []getopt.Option, operands []string) getopt.Slip {
@@ -68,13 +103,12 @@ func actionSlip(program string, action getopt.Option, others []getopt.Option, op
 	takesTarget := strings.ContainsRune("erM", rune(action.Letter))
 	var ignored []string
 	for _, opt := range others {
-		isTarget := opt.Letter == 'm' || opt.Letter == 'n'
-		if locks || isTarget && !takesTarget || opt.Letter == 'F' && action.Letter != 'e' {
+		if locks || isTarget(opt) && !takesTarget || opt.Letter == 'F' && action.Letter != 'e' {
 			ignored = append(ignored, spelled(opt))
 		} else {
 			form += " " + spelled(opt)
 		}
-		takesTarget = takesTarget && !isTarget // only one
+		takesTarget = takesTarget && !isTarget(opt) // only one
 	}
 	switch {
 	case slices.Contains([]string{"reboot", "cancel-reboot", "hold", "move-disk"}, action.Long):

@@ -29,16 +29,34 @@ func Hint(w io.Writer, format string, args ...any) {
 // wrappers are programs that only run another command.
 var wrappers = []string{"timeout", "xargs", "sudo", "flock", "time", "find", "runuser", "su"}
 
-// Typed reports whether a person has typed the command: stderr is a terminal, and the caller is no shell script.
-func Typed(stderr io.Writer) bool {
-	if !IsTerminal(stderr) {
-		return false
-	}
+// shells are the programs that can read a script or a person's commands.
+var shells = []string{"sh", "bash", "dash", "ash", "ksh", "mksh", "zsh", "csh", "tcsh", "fish"}
+
+// Typed reports whether a person has typed the command: stderr is a terminal, and the caller is an interactive shell. A
+// script that ends with exec looks the same.
+func Typed(stderr io.Writer) bool { return IsTerminal(stderr) && caller() == interactiveShell }
+
+// Attended reports whether a person may read the output: stderr is a terminal, and the caller is no shell script.
+func Attended(stderr io.Writer) bool { return IsTerminal(stderr) && caller() != shellScript }
+
+type callerKind int
+
+const (
+	otherProgram callerKind = iota
+	shellScript
+	interactiveShell
+)
+
+// caller returns what has started this process, directly or through wrappers.
+func caller() callerKind {
 	for pid := strconv.Itoa(os.Getppid()); ; {
-		line, _ := os.ReadFile("/proc/" + pid + "/cmdline") // an unreadable process is no known script
+		line, _ := os.ReadFile("/proc/" + pid + "/cmdline") // an unreadable process is no known shell
 		argv := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
 		if !slices.Contains(wrappers, filepath.Base(argv[0])) {
-			return !runsScript(argv)
+			input, err := os.Readlink("/proc/" + pid + "/fd/0")
+			fromTerminal := err != nil || slices.ContainsFunc([]string{"/dev/pts/", "/dev/tty", "/dev/console", "/dev/hvc"},
+				func(prefix string) bool { return strings.HasPrefix(input, prefix) })
+			return kindOf(argv, fromTerminal)
 		}
 		status, _ := os.ReadFile("/proc/" + pid + "/status")
 		_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
@@ -46,20 +64,27 @@ func Typed(stderr io.Writer) bool {
 	}
 }
 
-// runsScript reports whether a command line is that of an interpreter with a script file.
-func runsScript(argv []string) bool {
-	if !slices.Contains([]string{"sh", "bash", "dash", "ksh", "zsh", "csh", "tcsh"}, filepath.Base(argv[0])) {
-		return false
+// kindOf classifies a process by its command line, and by whether its standard input is a terminal.
+func kindOf(argv []string, fromTerminal bool) callerKind {
+	if !slices.Contains(shells, filepath.Base(strings.TrimPrefix(argv[0], "-"))) { // a login shell has the dash
+		return otherProgram
 	}
-	for _, word := range argv[1:] {
-		switch {
-		case !strings.HasPrefix(word, "-"):
-			return true
-		case strings.ContainsAny(word, "cis"): // -c, -i, -s, --rcfile, --login
-			return false
+	letters := ""
+	for i := 1; i < len(argv) && !strings.ContainsAny(letters, "cs"); i++ {
+		switch word := argv[i]; {
+		case slices.Contains([]string{"--rcfile", "--init-file", "-o", "-O"}, word):
+			i++ // skip its argument
+		case strings.HasPrefix(word, "--"):
+		case strings.HasPrefix(word, "-"):
+			letters += word
+		default:
+			return shellScript
 		}
 	}
-	return false
+	if strings.Contains(letters, "i") || fromTerminal && !strings.Contains(letters, "c") {
+		return interactiveShell
+	}
+	return otherProgram
 }
 
 // Slip is a part of a command line that a command would ignore. A typed command that changes anything refuses it.

@@ -1,10 +1,19 @@
 package lab
 
-import "testing"
+import (
+	"os"
+	"testing"
 
-// typed returns a script that runs a command on a terminal.
+	"fangnetz/internal/sys/ssh"
+)
+
+// typed returns a script that has an interactive shell run a command on a terminal.
 func typed(command string) string {
-	return "TERM=xterm-unknown script -qec '" + command + "' /dev/null"
+	return onTerminal("bash --norc -ic " + ssh.Quote(command+"; exit $?"))
+}
+
+func onTerminal(command string) string {
+	return "TERM=xterm-unknown script -qec " + ssh.Quote(command) + " /dev/null"
 }
 
 // TestTypedCommands mistypes the commands beside a running guest.
@@ -38,6 +47,18 @@ func TestTypedCommands(t *testing.T) {
 		wantFailure(t, p.host1, typed(line), "nothing was done", form)
 	}
 	wantOutput(t, p.host1, state, before)
+	for _, program := range []string{
+		`python3 -c "import subprocess; subprocess.check_call('clusvcadm -Z vm:web -m host2'.split())"`,
+		`python3 -c "import subprocess; subprocess.check_call('ccs -f file --addvm db --activate'.split())"`,
+		"./wrapper clusvcadm -U vm:web -m " + p.host1.ClusterName(),
+		"./wrapper ccs -f file --rmvm web web",
+	} {
+		shell(t, p.host1, `cd /root; printf '#!/bin/sh\nexec "$@"\n' >wrapper; chmod +x wrapper; cp `+confFile+" file; "+typed(program))
+	}
+	initScript, err := os.ReadFile("../../../contrib/etc/init")
+	allSucceed(t, err, p.host1.WriteFile("/root/ricci", string(initScript), 0o755))
+	wantFailure(t, p.host1, "echo '/root/ricci pause host2; exit' | "+onTerminal("bash --norc"), "nothing was done", "service ricci pause")
+	wantFailure(t, p.host1, "echo '/root/ricci pause host2; exit' >/root/old; "+typed("sh /root/old"), "Usage: /root/ricci")
 	wantOutput(t, p.host1, typed("clusvcadm -M web"), "to "+p.host2.ClusterName(), "Success")
 	wantFailure(t, p.host1, "clusvcadm -M vm:web", "requires a target")
 	wantOutput(t, p.host1, "echo 'timeout --foreground 60 clusvcadm -d web surplus; true' >/root/old; "+typed("sh /root/old"), "Success")
