@@ -161,14 +161,13 @@ func TestFaults(t *testing.T) {
 		}, "warning drbd resource bare has no fencing policy"},
 		"storage timeouts within outage_timeout": {func(f *fixture) {
 			replace(&f.conf, "<rm", `<rm outage_timeout="180"`)
-			session(f, "LOGGED_IN", "automatic")
-			f.files["/sys/class/iscsi_session/session1/recovery_tmo"], f.files[mounts.RecoverLocks] = "120", "N"
+			f.files[mounts.RecoverLocks] = "N"
 			f.files["/proc/self/mountstats"] = "device nfs:/srv mounted on /srv/nfs with fstype nfs4 statvers=1.1\n\tnfsv4:\tsessions,lease_time=30,lease_expired=0\n"
-		}, "advice outages up to 180 s\nadvice outages after an outage of 120 s\nwarning nfs lease of 30 s"},
+		}, "advice outages up to 180 s\nadvice outages lacks error_policy='stop'\nwarning nfs lease of 30 s"},
 		"storage that outlasts outage_timeout": {func(f *fixture) {
 			replace(&f.conf, "<rm", `<rm outage_timeout="180"`)
-			session(f, "LOGGED_IN", "automatic")
-			f.files["/sys/class/iscsi_session/session1/recovery_tmo"], f.files[mounts.RecoverLocks] = "210", "Y"
+			f.files[mounts.RecoverLocks] = "Y"
+			in(f.files, "/var/lib/cmand/definitions/vm1.xml", "<source file", "<driver name='qemu' error_policy='stop'/><source file")
 		}, "advice outages up to 180 s"},
 		"a witness on CephFS": {witnessOn("ceph"), "warning witness is on CephFS"},
 		"a witness on SMB":    {witnessOn("cifs"), "advice witness untested with a dead peer"},

@@ -11,7 +11,6 @@ import (
 	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
-	"fangnetz/internal/model/timing"
 	"fangnetz/internal/sys/mounts"
 )
 
@@ -31,25 +30,20 @@ func outages(ctx context.Context, h *host, out *notes) error {
 	if len(h.glob("/sys/kernel/dlm/*")) > 0 {
 		out.advise("man cluster.conf # altname", "DLM cannot merge after a network outage, so only one node keeps its guests and the others are fenced; a second cluster link (<altname>) avoids that")
 	}
-	iscsiTimeouts(h, out)
+	errorPolicies(h, out)
 	return nil
 }
 
-// iscsiTimeouts reports the sessions whose disks return errors before outage_timeout has passed. Multipath shortens that
-// time on purpose, and queues the requests itself.
-func iscsiTimeouts(h *host, out *notes) {
-	for _, dir := range h.glob("/sys/class/iscsi_session/session*") {
-		multipathed := false
-		for _, uuid := range h.glob(dir + "/device/target*/*/block/*/holders/*/dm/uuid") {
-			multipathed = multipathed || strings.HasPrefix(h.read(uuid), "mpath-")
+// errorPolicies reports the disks whose guests would see I/O errors. Every transport can give up before outage_timeout
+// has passed, and multipath's own table of arrays overrules its defaults.
+func errorPolicies(h *host, out *notes) {
+	for _, m := range h.vms() {
+		for _, d := range m.domain.Disks {
+			if d.Writable() && d.Driver.ErrorPolicy != "stop" {
+				out.advise("virsh edit "+cluster.ShellWord(m.Name)+" # add error_policy='stop' to the <driver> of each disk; it applies at the next start",
+					"disk %s of %s lacks error_policy='stop', so the guest gets I/O errors if the storage gives up during an outage", d.Target.Dev, m.FullName())
+			}
 		}
-		seconds, err := strconv.Atoi(h.read(dir, "recovery_tmo"))
-		if err != nil || seconds < 0 || multipathed || time.Duration(seconds)*time.Second >= h.Conf.OutageTimeout {
-			continue
-		}
-		target, wanted := h.read(dir, "targetname"), int((h.Conf.OutageTimeout + timing.PortSkew).Seconds())
-		out.advise("iscsiadm -m node -T "+target+" -o update -n node.session.timeo.replacement_timeout -v "+strconv.Itoa(wanted)+" # applies at the next login",
-			"the disks of %s return I/O errors after an outage of %d s; only a guest with error_policy='stop' then pauses and resumes unharmed", target, seconds)
 	}
 }
 

@@ -11,11 +11,11 @@ import (
 
 // Disk is a <disk>, or a <backingStore> or <dataStore> in one.
 type Disk struct {
-	Type   string `xml:"type,attr"`   // file, block, dir, network, volume
-	Device string `xml:"device,attr"` // disk, cdrom, floppy, lun
-	Driver typed  `xml:"driver"`      // format of a <disk>
-	Format typed  `xml:"format"`      // format of a <backingStore>
-	Source Source `xml:"source"`
+	Type   string     `xml:"type,attr"`   // file, block, dir, network, volume
+	Device string     `xml:"device,attr"` // disk, cdrom, floppy, lun
+	Driver diskDriver `xml:"driver"`      // format of a <disk>
+	Format typed      `xml:"format"`      // format of a <backingStore>
+	Source Source     `xml:"source"`
 	Target struct {
 		Dev string `xml:"dev,attr"`
 	} `xml:"target"`

@@ -90,6 +90,11 @@ type typed struct {
 	Type string `xml:"type,attr"`
 }
 
+type diskDriver struct {
+	typed
+	ErrorPolicy string `xml:"error_policy,attr"`
+}
+
 type located struct {
 	Path string `xml:"path,attr"`
 }
