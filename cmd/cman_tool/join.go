@@ -141,6 +141,7 @@ func (s starter) start(ctx context.Context) <-chan string {
 	}
 	cmd := exec.Command(path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Dir = "/" // in a service's directory, the daemons would count as users of its file system
 	var begin int64
 	var log *os.File
 	if err := os.MkdirAll(filepath.Dir(s.log), 0o755); err == nil {
