@@ -38,6 +38,8 @@ const (
 	rhcsInterval = 5 * time.Second
 )
 
+var errHasData = errors.New("holds data, such as partitions, a file system or an LVM volume")
+
 // checkBlank returns an error unless both ends of a device are zero. It ignores the probe of an interrupted command.
 func checkBlank(path string) error {
 	return overwrite.Direct(path, os.O_RDONLY, func(f *os.File, buffer []byte) error {
@@ -56,7 +58,7 @@ func checkBlank(path string) error {
 			}
 			isProbe := at == probeOffset && bytes.HasPrefix(buffer, []byte(probePrefix))
 			if !isProbe && !bytes.Equal(buffer[:n], zero[:n]) {
-				return fmt.Errorf("%s holds data, such as partitions, a file system or an LVM volume; see wipefs %[1]s, and fill it with zeros if it is unused", path)
+				return fmt.Errorf("%s %w; see wipefs %[1]s, and fill it with zeros if it is unused", path, errHasData)
 			}
 		}
 		return nil

@@ -42,14 +42,16 @@ func (p Pair) do(ctx context.Context, node string, r Request) (Reply, error) {
 }
 
 // onBoth sends a request to both nodes, one after the other, because a device can be opened exclusively only once
-// on hosts with a common kernel.
-func (p Pair) onBoth(ctx context.Context, r Request) (replies [2]Reply, err error) {
+// on hosts with a common kernel. The advice to erase a device is given only if neither node objects otherwise.
+func (p Pair) onBoth(ctx context.Context, r Request) (replies [2]Reply, hasData error) {
 	for i, node := range p.Owner.Nodes {
-		if replies[i], err = p.do(ctx, node, r); err != nil {
-			break
+		var err error
+		if replies[i], err = p.do(ctx, node, r); err != nil && !replies[i].HasData {
+			return replies, err
 		}
+		hasData = cmp.Or(hasData, err)
 	}
-	return replies, err
+	return replies, hasData
 }
 
 // CheckPath returns an error unless cluster.conf can name the path.

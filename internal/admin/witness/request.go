@@ -45,6 +45,7 @@ type Request struct {
 // Reply is the result of a Request.
 type Reply struct {
 	Problem string
+	HasData bool        // qualifies Problem: nothing on the host uses the device, but it has data
 	Mounts  []Candidate // for Survey
 	Place   Place       // for Inspect
 }
@@ -116,7 +117,7 @@ func (h Host) Do(ctx context.Context, r Request) Reply {
 		return reply, err
 	})
 	if err != nil {
-		reply.Problem = err.Error()
+		reply.Problem, reply.HasData = err.Error(), errors.Is(err, errHasData)
 	}
 	return reply
 }
