@@ -153,9 +153,9 @@ func whyOff(s cluster.Service, past []cluster.Entry) string {
 		requested := slices.Contains([]cluster.Verb{cluster.Disable, cluster.Stop, cluster.ForceOff}, cluster.Verb(e.What))
 		switch at := time.UnixMilli(e.Ended).Format("Jan _2 15:04"); {
 		case e.Service != s.Name || e.To != 0:
-		case requested && e.By != "" && e.Result == cluster.Success:
+		case requested && e.By != "" && (e.Result == cluster.Success || e.Result == cluster.Warning):
 			return fmt.Sprintf("%s has requested that (%s)", e.By, at)
-		case e.By == "" && e.From != 0 && e.Reason != "" && e.What != "lend-disk":
+		case e.By == "" && e.From != 0 && e.Reason != "" && e.What != "lend-disk" && e.What != "announce":
 			return fmt.Sprintf("%s (%s)", e.Reason, at)
 		}
 	}

@@ -89,6 +89,9 @@ type jsonService struct {
 	Booting  bool               `json:"booting,omitempty"`
 	Unready  bool               `json:"unready,omitempty"`
 	Agent    cluster.AgentState `json:"agent,omitempty"`
+
+	Retrying     bool                  `json:"retrying,omitempty"`
+	FaultFencing *cluster.FaultFencing `json:"fault_fencing,omitempty"`
 }
 
 type jsonMove struct {
@@ -220,7 +223,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 				d.Services = append(d.Services, jsonService{s.Name, s.State.String(), int(s.State), append([]string{}, s.Flags.Names()...),
 					name(s.Owner), s.Owner, name(s.LastOwner), s.LastOwner, s.Restarts, s.LastTransition, append([]string{}, memberNames(st, s.DuplicateOn)...),
 					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended, move,
-					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Unready, s.Agent})
+					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Unready, s.Agent, s.Retrying, s.FaultFencing})
 			}
 		}
 	}

@@ -47,7 +47,7 @@ var comparisons = []comparison{
 	{subject: "processor", severity: cluster.FoundWarning, command: "virsh edit VM # use a CPU model that all nodes support; the processors check prints one",
 		differs: "%[1]s uses CPU mode host-passthrough, but the nodes have different CPUs (%[2]s); live migration may crash the guest"},
 	{subject: "disk", severity: cluster.FoundError, command: "ls -l %[1]s", hidden: true,
-		differs: "%[1]s is not the same disk on all nodes (%[2]s); a VM would use the wrong disk after a failover or migration"},
+		differs: "%[1]s is not the same disk on all nodes (%[2]s); its VM or service cannot fail over or migrate"},
 	{subject: "account", severity: cluster.FoundError, command: "usermod --uid NUMBER %[1]s # on the standby node; then change the owner of its local files",
 		differs: "the account %[1]s has different UIDs (%[2]s); its server cannot read the shared data after a failover"},
 	{subject: "definition", severity: cluster.FoundWarning, command: "scp NODE:%[1]s %[1]s # from the node that runs the VM", hidden: true,

@@ -58,6 +58,11 @@ func serviceReadiness(ctx context.Context, h *host, out *notes, config string) {
 			name, uid, _ := strings.Cut(account, "=")
 			out.fact("account", name, uid)
 		}
+		for _, d := range report.Services[svc.FullName()].Disks {
+			if moves := len(h.Conf.AllowedNodes(svc.Domain)) > 1; moves && d.ID != "" && !d.Local {
+				out.fact("disk", d.Path, d.ID)
+			}
+		}
 	}
 }
 

@@ -176,7 +176,7 @@ func (w *World) migrated(a rgmanager.Migrate) rgmanager.Done {
 }
 
 func (w *World) done(op rgmanager.Op, id cluster.NodeID, err error) {
-	w.step(rgmanager.Done{Op: op, Node: id, At: w.now, Error: errorText(err)})
+	w.step(rgmanager.Done{Op: op, Node: id, At: w.now, Error: errorText(err), Lacking: errors.Is(err, cluster.ErrLacking)})
 }
 
 func errorText(err error) string {
@@ -207,7 +207,7 @@ func (w *World) found(a rgmanager.Find) rgmanager.Found {
 	h, ev := w.hosts.Host(a.On), rgmanager.Found{Node: a.On, At: w.now}
 	for _, q := range a.Services {
 		ev.Services = append(ev.Services, rgmanager.FindResult{Op: q.Op, Running: h.Runs[q.Service] != nil, Emigrated: h.HasEmigrated(q.Service),
-			Error: errorText(h.How("find", q.Service).Do(nil)), Definition: w.definition(h, q.Service)})
+			Error: errorText(h.How("find", q.Service).Do(nil)), Definition: w.definition(h, q.Service), DeviceUses: h.DeviceUses(q.Service)})
 	}
 	return ev
 }

@@ -13,7 +13,7 @@ import (
 
 var healthVerbs = []verb{
 	{name: "break", syntax: "NEED NODE [SERVICE]", run: (*World).setNeed,
-		help: "break a need of one VM or of all VMs on the node: " + strings.Join(simhost.NeedNames(), ", ")},
+		help: "break a need of one service or of all services on the node: " + strings.Join(simhost.NeedNames(), ", ")},
 	{name: "repair", syntax: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
 	{name: "cpu", syntax: "MODEL NODE [SERVICE]", help: "set the node's CPU model; one VM, or all, use host-passthrough there", run: (*World).setCPU},
 	{name: "guest", syntax: "SERVICE LOAD", run: (*World).setLoad,

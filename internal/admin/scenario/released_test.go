@@ -25,6 +25,8 @@ var changedDecisions = []struct{ release, change, files string }{
 	{"0.5.0", "fault_fencing repeats a failed stop before it fences", "0.4.0/fault_fencing"},
 	{"0.6.0", "the loser of a two_node split waits before it fences", "0.4.0/protection_with_exclusive_dependant"},
 	{"0.6.0", "a host shutdown shuts down frozen VMs", "0.2.0/shutdown_freeze 0.3.0/shutdown_freeze"},
+	{"0.8.0", "fault_fencing does not follow a requested stop", "0.5.0/fault_fencing"},
+	{"0.8.0", "a service is retried only if it has lacked a device or a link", "0.7.0/service_guarded"},
 }
 
 // The files in testdata/RELEASE stand for users' scenarios, and must never be edited. Each is stored under the first

@@ -38,6 +38,17 @@ func (a Agents) Whole(name string) bool {
 	return r != nil && !r.interrupted || a.How("start", name) == Works && a.How("stop", name) == Works
 }
 
+// DeviceUses returns the file systems that an administrator has mounted.
+func (a Agents) DeviceUses(_ context.Context, _ string, services map[string]cluster.Orders) map[string][]cluster.DeviceUse {
+	a.w.Lock()
+	defer a.w.Unlock()
+	uses := map[string][]cluster.DeviceUse{}
+	for name := range services {
+		uses[name] = a.Host.DeviceUses(name)
+	}
+	return uses
+}
+
 func (a Agents) ended(name string, err error) error {
 	a.w.Lock()
 	defer a.w.Unlock()

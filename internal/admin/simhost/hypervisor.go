@@ -281,7 +281,7 @@ func (h *Host) Start(name, with string) error {
 	case with != "" && with != definition(name):
 		return fmt.Errorf("the definition belongs to another VM: %s", with)
 	}
-	if err := h.Unusable(name); err != nil {
+	if err := errors.Join(h.Unusable(name), h.LacksLUN(name)); err != nil {
 		return err
 	}
 	return h.How("start", name).Do(func() {

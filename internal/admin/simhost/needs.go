@@ -2,6 +2,7 @@ package simhost
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -26,15 +27,23 @@ var needs = map[string]cluster.Problem{
 // needUnlock is no problem in itself. Without it, the host keeps a VM's locks while "io" is broken, as on shared LVM.
 const needUnlock = "unlock"
 
-// NeedNames lists the host resources that SetNeed can break.
-func NeedNames() []string { return append(slices.Sorted(maps.Keys(needs)), needUnlock) }
+// The needs of a <service>. Only its start finds that they are broken.
+const (
+	needLUN     = "lun"      // the host lacks the device of its file system
+	needSoleUse = "sole-use" // an administrator has mounted its file system on the host
+)
 
-// SetNeed marks a host resource (see NeedNames) as broken or repaired for the given VMs on this host. It
-// ignores services that are not VMs.
+// NeedNames lists the host resources that SetNeed can break.
+func NeedNames() []string {
+	return append(slices.Sorted(maps.Keys(needs)), needUnlock, needLUN, needSoleUse)
+}
+
+// SetNeed marks a host resource (see NeedNames) as broken or repaired for the given services on this host. It
+// ignores the services that do not have that need.
 func (h *Host) SetNeed(need string, broken bool, services ...string) {
 	for _, name := range services {
 		h.broken[need] = slices.DeleteFunc(h.broken[need], func(o string) bool { return o == name })
-		if broken && strings.HasPrefix(name, vmPrefix) {
+		if ofTree := need == needLUN || need == needSoleUse; broken && strings.HasPrefix(name, vmPrefix) != ofTree {
 			h.broken[need] = append(h.broken[need], name)
 		}
 	}
@@ -74,6 +83,22 @@ func (h *Host) unmet(service string, required ...string) error {
 // Unusable returns why QEMU on this host cannot open the disks of a VM, or nil if it can. It opens an old copy.
 func (h *Host) Unusable(service string) error {
 	return h.unmet(service, "disk", "io", "iso", "storage")
+}
+
+// LacksLUN returns an error if this host lacks the device of a <service>.
+func (h *Host) LacksLUN(service string) error {
+	if h.Broken(service, needLUN) {
+		return fmt.Errorf("the LUN does not exist: %w", cluster.ErrLacking)
+	}
+	return nil
+}
+
+// DeviceUses returns the administrator's mount of the file system of a <service>, if there is one.
+func (h *Host) DeviceUses(service string) []cluster.DeviceUse {
+	if h.Broken(service, needSoleUse) {
+		return []cluster.DeviceUse{{Path: "/dev/lun", By: "mounted on /mnt"}}
+	}
+	return nil
 }
 
 // OldCopy returns an error if this host has an old local copy in the place of a VM's shared disk.

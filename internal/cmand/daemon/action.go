@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -118,6 +119,8 @@ func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 		}
 		if done, ok := end.(rgmanager.Done); ok && done.Error != "" && done.Busy == "" {
 			d.recheckAfter(ctx, t.Action)
+		} else if a, starts := t.Action.(rgmanager.Start); starts && cluster.IsTree(a.Service) {
+			d.monitor.Recheck(a.Service) // its report tells the manager which devices are mounted
 		}
 		d.runOnLoop(ctx, func() []local.Effect {
 			delete(d.cancels, t)

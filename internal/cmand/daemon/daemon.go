@@ -103,7 +103,10 @@ type Services interface {
 	// Whole reports whether all resources of a service were started on this node, and none has failed to
 	// stop.
 	Whole(name string) bool
-	// Start starts a service. Its error matches cluster.ErrUnstarted if nothing was started.
+	// DeviceUses returns what uses the file systems of services on this node, by service.
+	DeviceUses(ctx context.Context, text string, services map[string]cluster.Orders) map[string][]cluster.DeviceUse
+	// Start starts a service. Its error matches cluster.ErrUnstarted if nothing was started, and cluster.ErrLacking
+	// if a device or a link was missing. Start and Stop follow the cluster.Orders of ctx.
 	Start(ctx context.Context, text, name string) error
 	// Stop stops the resources that were started, even if cluster.conf has changed since. A hard stop uses
 	// short timeouts.
@@ -327,6 +330,7 @@ func New(o Options, config string) *Daemon {
 	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
 	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
 	d.executor.moves, d.executor.keptLocks, d.healthChecks.checkRecord = &d.diskMoves, o.KeptLocks, d.executor.checkRecord
+	d.healthChecks.replacements = d.replacements
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	if o.Sizer != nil {

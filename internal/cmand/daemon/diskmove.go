@@ -17,6 +17,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -116,8 +117,11 @@ func (d *diskMoves) beginMove(ctx context.Context, q moveQuestion) (mv cluster.D
 	mv, probe, probeXML, err := d.mover.PlanDiskMove(ctx, svc.Name,
 		cluster.DiskMove{ID: rand.Text(), Node: d.self, By: q.By, Disk: q.Disk, To: q.To, Bandwidth: q.Bandwidth})
 	defer d.mover.RemoveProbe(context.WithoutCancel(ctx), probe)
-	if err == nil {
+	switch {
+	case err == nil:
 		err = d.checkTarget(ctx, c, svc, mv, probe, probeXML)
+	case errors.Is(err, overwrite.ErrExists):
+		err = cmp.Or(d.askTarget(ctx, targetQuestion{Step: targetPlanned, Service: q.Service, Move: cluster.DiskMove{Node: d.self, To: q.To}}), err)
 	}
 	if err != nil || q.DryRun {
 		return mv, err

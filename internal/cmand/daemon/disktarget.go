@@ -41,30 +41,47 @@ type targetQuestion struct {
 }
 
 // askTarget returns the first objection of a member. It asks one at a time, because hosts with a common kernel can
-// open a device exclusively only once.
+// open a device exclusively only once. The advice to erase the target's data is given only if no member objects otherwise.
 func (d *diskMoves) askTarget(ctx context.Context, q targetQuestion) error {
 	var c *conf.Config
 	var members cluster.NodeIDs
 	if !d.query(ctx, func() { c, members = d.conf(), d.core.View().Members }) {
 		return cmp.Or[error](context.Cause(ctx), errStopping)
 	}
+	var hasData error
 	for _, id := range members {
 		a := d.askMember(ctx, id, checkTime, func(asked *question) unreplicated {
 			q.question = *asked
 			return unreplicated{DiskTarget: new(q)}
 		})
-		if a.Problem != "" {
-			return fmt.Errorf("on %s, %s", c.NodeName(id), a.Problem)
+		if a.Problem == "" {
+			continue
 		}
+		objection := fmt.Errorf("on %s, %s", c.NodeName(id), a.Problem)
+		if !a.HasData {
+			return objection
+		}
+		hasData = cmp.Or(hasData, objection)
 	}
-	return nil
+	return hasData
 }
 
 func (d *diskMoves) answerTarget(ctx context.Context, q targetQuestion) {
+	d.answerFromStorage(ctx, q.question, func(ctx context.Context) (answer, error) {
+		err := d.objection(ctx, q)
+		if errors.Is(err, overwrite.ErrHasData) {
+			return answer{Problem: err.Error(), HasData: true}, nil
+		}
+		return answer{}, err
+	})
+}
+
+// answerFromStorage answers a question with the result of a call that can hang on storage.
+func (d *diskMoves) answerFromStorage(ctx context.Context, q question, find func(context.Context) (answer, error)) {
 	a := d.askLibvirt(ctx, q.Time, func(ctx context.Context) (answer, error) {
 		ctx, cancel := context.WithTimeoutCause(ctx, q.Time*9/10, errors.New("the storage did not respond in time"))
 		defer cancel()
-		return wait.Call(ctx, func(ctx context.Context) (answer, error) { return answer{}, d.objection(ctx, q) })
+		return wait.Call(ctx, find)
 	})
 	a.ID = q.ID
 	d.broadcastUnreplicated(ctx, unreplicated{Answer: &a})
@@ -88,7 +105,7 @@ func (d *diskMoves) objection(ctx context.Context, q targetQuestion) error {
 		}
 		return nil
 	case !needsTarget:
-		return d.users(ctx, c).CheckUnclaimed(mv.To, blockdev.ID(mv.Device))
+		return d.users(ctx, c).CheckUnusedAs(mv.To, blockdev.ID(mv.Device))
 	case q.Probe != "":
 		if _, err := os.Lstat(q.Probe); err != nil {
 			return fmt.Errorf("%s is not the directory that %s has; mount the same shared storage there", filepath.Dir(mv.To), c.NodeName(mv.Node))

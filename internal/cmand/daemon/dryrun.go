@@ -49,6 +49,11 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 		return answers, err
 	}
 	p.conf = m.Conf()
+	for _, a := range actions {
+		if a.Verb == cluster.Enable && m.ComparesDevices() {
+			m.Step(rgmanager.DevicesReplaced{Service: a.Service, Devices: h.replacements(ctx, a.Service)})
+		}
+	}
 	try := m.TryInTurn(p.refuse)
 	for i, request := range requests {
 		p.warnings, p.requested = nil, request.Verb == cluster.Migrate || request.Verb == cluster.Rebalance

@@ -80,6 +80,7 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 		err := x.start(ctx, a, t)
 		ev := ended(err, a.Service, "start")
 		ev.Unstarted, ev.Declined = errors.Is(err, cluster.ErrUnstarted), errors.As(err, new(declined))
+		ev.Lacking = errors.Is(err, cluster.ErrLacking)
 		return ev
 	case rgmanager.Stop:
 		return x.executeStop(ctx, a, t)
@@ -134,6 +135,7 @@ func (x *Executor) executeStop(ctx context.Context, a rgmanager.Stop, t *local.T
 	if a.Hard && !t.Isolated && svc != nil && svc.VM == nil {
 		x.awaitVMs(ctx, t.Conf)
 	}
+	ctx = cluster.WithOrders(ctx, cluster.Orders{Requested: a.Requested, EndsUsers: a.EndsUsers})
 	err := x.stopFor(ctx, svc, a.Hard, t.Stop)
 	if err == nil && a.Releases && x.keptLocks != nil {
 		err = x.keptLocks(ctx, svc.Name)
@@ -319,6 +321,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 	if x.Services != nil && slices.ContainsFunc(a.Services, isResourceGroup) {
 		unsettled = x.Services.Settle(ctx, t.Text) // a newly added service may run here until its initial stop ends
 	}
+	uses := x.deviceUses(ctx, a, t.Text)
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
 	vms, err := x.queriedVMs(ctx, a, c)
@@ -337,6 +340,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 		case svc.VM == nil && unsettled != nil:
 			seen.Error = unsettled.Error()
 		case svc.VM == nil:
+			seen.DeviceUses = uses[q.Service]
 			if slices.Contains(x.services(), q.Service) {
 				if seen.Running = x.Services.Whole(q.Service); !seen.Running {
 					seen.Error = "some of its resources may still be running"
@@ -366,6 +370,20 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 	return ev
 }
 
+// deviceUses returns what uses the file systems of the queried <service>s that do not run on this node.
+func (x *Executor) deviceUses(ctx context.Context, a rgmanager.Find, text string) map[string][]cluster.DeviceUse {
+	services, running := map[string]cluster.Orders{}, x.services()
+	for _, q := range a.Services {
+		if isResourceGroup(q) && !slices.Contains(running, q.Service) {
+			services[q.Service] = cluster.Orders{Devices: q.Devices}
+		}
+	}
+	if x.Services == nil || len(services) == 0 {
+		return nil
+	}
+	return x.Services.DeviceUses(ctx, text, services)
+}
+
 // errNoAgents returns the error for a <service> on a node that cannot run resource agents.
 func errNoAgents(name string) error {
 	return fmt.Errorf("cannot run %s: this node has no resource runner", name)
@@ -383,7 +401,7 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 	case svc.VM == nil && x.Services == nil:
 		return errNoAgents(svc.FullName())
 	case svc.VM == nil:
-		return x.Services.Start(ctx, t.Text, svc.FullName())
+		return x.Services.Start(cluster.WithOrders(ctx, cluster.Orders{Devices: a.Devices}), t.Text, svc.FullName())
 	}
 	if err := x.gate(ctx, a.Service); err != nil {
 		return err

@@ -28,6 +28,8 @@ type healthChecks struct {
 	diskRivals func(ctx context.Context, c *conf.Config, service string) []string
 	// checkRecord is Executor.checkRecord.
 	checkRecord func(ctx context.Context, c *conf.Config, svc *conf.Service, here bool) error
+	// replacements is Daemon.replacements.
+	replacements func(ctx context.Context, service string) []rgmanager.Replacement
 	// doubtRoutes schedules a test of the migration paths.
 	doubtRoutes func()
 	// awaitsHook holds true for each VM that lacked a disk at the last check of its migration's target, which a

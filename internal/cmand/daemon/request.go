@@ -97,6 +97,9 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 		return d.warnOfLastCopies(ctx, a, answers[0]), err
 	}
 	by := server.Caller(ctx)
+	if a.Verb == cluster.Enable {
+		d.acceptReplacements(ctx, a.Service)
+	}
 	if refusal := ""; a.Verb == cluster.Relocate {
 		if d.query(ctx, func() { refusal = d.relocationRefusal(a.Service) }); refusal != "" {
 			d.log.Warn("refusing to relocate the VM", "service", a.Service, "reason", refusal)

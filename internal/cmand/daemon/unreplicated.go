@@ -10,6 +10,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
@@ -31,6 +32,7 @@ type unreplicated struct {
 	Persist      *vmQuestion          `json:",omitempty"`          // asks to define a transient VM in libvirt, before it is released
 	MoveDisk     *moveQuestion        `json:",omitempty"`          // asks the owner to begin a disk move
 	DiskTarget   *targetQuestion      `json:",omitempty"`          // asks what is at the target of a disk move
+	Replacement  *replacementQuestion `json:",omitempty"`          // asks whether the devices of a service have been replaced
 	Answer       *answer              `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep      *keyStep             `json:",omitempty"`
 	KeyDone      *keyDone             `json:",omitempty"`
@@ -54,17 +56,19 @@ type question struct {
 // answer is a member's reply to a question.
 type answer struct {
 	ID        string
-	Runs      []wire.FenceRun      `json:",omitempty"` // answers unreplicated.CheckDevices
-	Found     *cluster.Examination `json:",omitempty"` // answers unreplicated.Examine
-	Audit     auditAnswer          `json:",omitzero"`  // answers unreplicated.Audit
-	Ready     *readiness.Report    `json:",omitempty"` // answers unreplicated.Check
-	Usage     *cluster.Usage       `json:",omitempty"` // answers unreplicated.Observe
-	Image     []byte               `json:",omitempty"` // answers unreplicated.Observe
-	Reboot    *cluster.RebootFacts `json:",omitempty"` // answers unreplicated.Reboot
-	Addresses cluster.VMAddresses  `json:",omitempty"` // answers unreplicated.Addresses
-	Running   bool                 `json:",omitempty"` // answers unreplicated.Persist
-	Move      *wire.DiskMoveAnswer `json:",omitempty"` // answers unreplicated.MoveDisk
-	Problem   string               `json:",omitempty"` // why the request failed
+	Runs      []wire.FenceRun         `json:",omitempty"` // answers unreplicated.CheckDevices
+	Found     *cluster.Examination    `json:",omitempty"` // answers unreplicated.Examine
+	Audit     auditAnswer             `json:",omitzero"`  // answers unreplicated.Audit
+	Ready     *readiness.Report       `json:",omitempty"` // answers unreplicated.Check
+	Usage     *cluster.Usage          `json:",omitempty"` // answers unreplicated.Observe
+	Image     []byte                  `json:",omitempty"` // answers unreplicated.Observe
+	Reboot    *cluster.RebootFacts    `json:",omitempty"` // answers unreplicated.Reboot
+	Addresses cluster.VMAddresses     `json:",omitempty"` // answers unreplicated.Addresses
+	Running   bool                    `json:",omitempty"` // answers unreplicated.Persist
+	Move      *wire.DiskMoveAnswer    `json:",omitempty"` // answers unreplicated.MoveDisk
+	Devices   []rgmanager.Replacement `json:",omitempty"` // answers unreplicated.Replacement
+	HasData   bool                    `json:",omitempty"` // qualifies Problem: nothing uses the target of a disk move, but it has data
+	Problem   string                  `json:",omitempty"` // why the request failed
 }
 
 // awaited is a question that this node has sent and that is still unanswered.
@@ -140,6 +144,9 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	}
 	if q := what.DiskTarget; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerTarget(ctx, *q) })
+	}
+	if q := what.Replacement; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerReplacement(ctx, *q) })
 	}
 	if q := what.Abort; q != nil && q.On == d.self {
 		d.wg.Go(func() {

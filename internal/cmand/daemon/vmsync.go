@@ -60,8 +60,8 @@ func (s *recordSyncer) openRecords(o *Options) {
 func (s *recordSyncer) recordStored(service string) {
 	s.definitions.remove(service)
 	stored, _ := s.executor.Records.Newest(service) // the start of the VM reports an unreadable record
-	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks, stored.File.Former))
-	// Repeat the VM's readiness check only if its definition or disks have changed, and not after every
+	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks, stored.File.Former, stored.Storage.Devices()))
+	// Repeat the VM's readiness check only if its definition, disks or devices have changed, and not after every
 	// change to its TPM state.
 	if before, _ := s.checked.Swap(service, requirements); before != requirements {
 		s.redefined(service)
@@ -177,12 +177,16 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 
 // RestoreRecord makes a copy from this node's store the newest record of a stopped VM.
 func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord) (wire.Answer, error) {
+	return s.restore(ctx, req.Service, req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Storage: req.MovedDisks})
+}
+
+func (s *recordSyncer) restore(ctx context.Context, service, id string, forget vmrecord.Forget) (wire.Answer, error) {
 	by := server.Caller(ctx)
 	var refusal wire.Answer
 	var c *conf.Config
 	var recipients [][]byte
 	if !s.query(ctx, func() {
-		if refusal = s.recordRefusal(req.Service); refusal.Result == cluster.Success {
+		if refusal = s.recordRefusal(service); refusal.Result == cluster.Success {
 			c, recipients = s.conf(), s.core.Manager().RecordRecipients()
 		}
 	}) {
@@ -191,14 +195,14 @@ func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord
 	if refusal.Result != cluster.Success {
 		return refusal, nil
 	}
-	payload, err := s.executor.keeper(c).Restore(ctx, c.Service(req.Service), req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Storage: req.MovedDisks})
+	payload, err := s.executor.keeper(c).Restore(ctx, c.Service(service), id, forget)
 	change, sealErr := s.executor.proposal(vmrecord.Change{Payload: payload, Modified: now(), Partial: true}, recipients)
 	if err = errors.Join(err, sealErr); err != nil {
 		return wire.Answer{Result: cluster.Failure, Problem: err.Error()}, nil
 	}
-	change.Node, change.Service = s.self, req.Service
-	r, err := s.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.RecordRestored{ID: id, By: s.userAtNode(by), Copy: req.Copy, Change: change}
+	change.Node, change.Service = s.self, service
+	r, err := s.request(ctx, func(request string) rgmanager.Event {
+		return rgmanager.RecordRestored{ID: request, By: s.userAtNode(by), Copy: id, Change: change}
 	})
 	return wire.Answer{Result: r.Result, Problem: r.Problem}, err
 }

@@ -236,7 +236,7 @@ func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	killedAt, killed := c.killed[service]
 	h.ByGuest = h.ByGuest && !c.checks.offWhileFrozen[service]
 	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, ByGuest: h.ByGuest, Failure: failure,
-		Killed: killed && killedAt == op})
+		Killed: killed && killedAt == op, ByUpdate: h.ByUpdate})
 }
 
 // hasServices reports whether a configuration has services that are not VMs.

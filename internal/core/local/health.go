@@ -23,6 +23,9 @@ func (c *Core) syncHealth() {
 		return
 	}
 	report := c.health
+	if !m.ComparesDevices() {
+		report = report.Protocol14()
+	}
 	inFlight := c.healthSent.Equal(report) && c.now.Sub(c.healthSentAt) < healthResend
 	if outdated := !m.Health(c.local).Equal(report) || !c.healthSent.Equal(report); outdated && !inFlight {
 		c.healthSent, c.healthSentAt = report, c.now

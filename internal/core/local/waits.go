@@ -22,6 +22,11 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 	if i := slices.IndexFunc(st.Members, func(m cluster.Member) bool { return m.Local }); i >= 0 && c.unsaved != nil {
 		st.Members[i].Problem = cmp.Or(st.Members[i].Problem, unsavedProblem)
 	}
+	for _, s := range st.Services {
+		if f := s.FaultFencing; f != nil && s.Incident != nil {
+			s.Incident.Cause = strings.TrimSuffix(s.Incident.Cause, ".") + "; " + c.announcement(s.Name, *f)
+		}
+	}
 	for i, f := range st.Fencing {
 		wait := m.FenceWait(f.Node)
 		v, known := c.victims[f.Node]
@@ -33,6 +38,18 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 				wait.Why, clockTime(v.at.Add(wait.For)), c.Conf().NodeName(f.Node))
 		}
 	}
+}
+
+// announcement says when fault_fencing resets a node, and how to prevent that.
+func (c *Core) announcement(service string, f cluster.FaultFencing) string {
+	when := "as soon as its other services have left"
+	if f.At != 0 {
+		when = "at " + clockTime(time.Unix(f.At, 0)) + " or shortly after, if the fault lasts"
+		if cluster.IsTree(service) {
+			when += " and killing the users of its file systems does not end it"
+		}
+	}
+	return fmt.Sprintf("fault_fencing will reset %s %s; to prevent that, run %s", c.Conf().NodeName(f.Node), when, f.Command)
 }
 
 func clockTime(t time.Time) string { return t.Format(time.TimeOnly) }

@@ -46,7 +46,9 @@ type (
 		Record     StartRecord
 		// Enables tells the node to set Done.Declined instead of overruling an edit of the VM's disks.
 		Enables bool `json:",omitempty"`
-		Quiet   bool // part of an endless retry, so the daemon does not log it
+		// Devices is cluster.Orders.Devices for a <service>.
+		Devices map[string]string `json:",omitempty"`
+		Quiet   bool              // part of an endless retry, so the daemon does not log it
 	}
 
 	// Stop stops a service. It succeeds if the service is not running. Hard skips the graceful shutdown.
@@ -65,6 +67,8 @@ type (
 		IfHung bool `json:",omitempty"`
 		// Forced is set if an administrator has asked for the hard stop.
 		Forced bool `json:",omitempty"`
+		// Requested and EndsUsers are those fields of cluster.Orders, for a <service>.
+		Requested, EndsUsers bool `json:",omitempty"`
 		// Restarts tells the node to do nothing, and to set Done.Declined, if a guard would refuse the next start.
 		Restarts bool `json:",omitempty"`
 		// Releases makes the stop fail if the node keeps a lock on the VM's disks.
@@ -219,6 +223,8 @@ type (
 type FindQuery struct {
 	Op      Op
 	Service string // full name
+	// Devices has the identities of a <service>'s devices by path, because a node can use one under another name.
+	Devices map[string]string `json:",omitempty"`
 }
 
 func (a Probe) Node() cluster.NodeID       { return a.On }

@@ -51,10 +51,6 @@ func (b backoff) delay() time.Duration {
 // reset clears the failure counters. It keeps the timer, which Manager.supervise maintains.
 func (b *backoff) reset() { *b = backoff{Timer: b.Timer} }
 
-// retries reports whether the failed starts of a service are repeated. A file from RHCS has no fault_timeout, and so
-// keeps the rule that a stopped <service> stays stopped.
-func (m *Manager) retries(s *service) bool { return s.retried || m.faultTimeout(s) > 0 }
-
 // markRetried marks the services whose failed starts are always retried: those that run a VM, and their
 // dependencies.
 func (m *Manager) markRetried() {
@@ -116,7 +112,7 @@ func (m *Manager) supervise() {
 	if !m.Quorate {
 		return
 	}
-	anyProblems := m.anyProblems()
+	anyProblems, coming := m.anyProblems(), comingFences{m: m}
 	for _, s := range m.activeServices() {
 		untroubled := s.State == cluster.Started && s.Impairment.Fault == "" && !anyProblems
 		if untroubled && s.Backoff == (backoff{}) && s.FaultTimer == (Op{}) && !s.Impairment.ProgramFails {
@@ -124,8 +120,12 @@ func (m *Manager) supervise() {
 		}
 		p, d := m.backoffPurpose(s)
 		m.keepTimer(s, &s.Backoff.Timer, p, d)
+		before := s.FaultTimer
 		p, d = m.faultPurpose(s)
 		m.keepTimer(s, &s.FaultTimer, p, d)
+		if s.FaultTimer != before {
+			coming.announce(s)
+		}
 	}
 }
 
@@ -181,6 +181,7 @@ func (m *Manager) countJob(s *service, j *job) {
 	case j.Kind == locateOnly || j.Kind == migrate:
 	case j.Request != nil:
 		b.reset()
+		s.Starts = failedStarts{}
 	case j.Kind == recovery && s.conf.VM != nil:
 		b.Crashes++
 	default:
@@ -198,6 +199,8 @@ func (m *Manager) countResult(s *service, j *job) {
 		b.reset()
 	case m.retries(s) && !j.Fault.IsZero():
 		b.Reported = true
+	case s.Starts.needRepair():
+		b.reset()
 	}
 }
 

@@ -49,7 +49,9 @@ func (m *Manager) enforceDependencies() {
 		}
 		if s.Job == nil {
 			m.note(s.Owner, "warning", "Stopping service %s: Dependency missing", s.name)
-			m.begin(s, &job{Kind: stop, Origin: s.Owner, Why: reason.New(whyDependsOn, s.conf.Depend)})
+			needed := m.Services[s.conf.Depend]
+			planned := !m.shouldRun(needed) || needed.StopRequested || needed.Job != nil && m.requested(needed.Job)
+			m.begin(s, &job{Kind: stop, Origin: s.Owner, FollowsRequest: planned && m.protocol >= featureRequestedStop, Why: reason.New(whyDependsOn, s.conf.Depend)})
 		}
 	}
 }

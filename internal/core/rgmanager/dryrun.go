@@ -191,7 +191,7 @@ func (t *dryRun) underWay() {
 			t.todo = append(t.todo, t.m.withIncarnation(Control{Op: j.Op, On: j.Node, Service: name}))
 		case finding, settling:
 			for _, id := range j.Awaiting {
-				t.todo = append(t.todo, t.m.withIncarnation(Find{On: id, Services: []FindQuery{{j.Op, name}}}))
+				t.todo = append(t.todo, t.m.withIncarnation(Find{On: id, Services: []FindQuery{{Op: j.Op, Service: name}}}))
 			}
 		default:
 			continue
@@ -233,7 +233,8 @@ func (t *dryRun) end(a Action) {
 		ev := Found{Node: a.On, At: now}
 		for _, q := range a.Services {
 			s := t.m.Services[q.Service]
-			ev.Services = append(ev.Services, FindResult{Op: q.Op, Running: s != nil && s.Owner == a.On && s.State == cluster.Started})
+			ev.Services = append(ev.Services, FindResult{Op: q.Op, Running: s != nil && s.Owner == a.On && s.State == cluster.Started,
+				DeviceUses: t.m.reportedUses(q.Service, a.On)})
 		}
 		t.step(ev)
 	}

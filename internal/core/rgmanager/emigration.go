@@ -34,6 +34,7 @@ func (m *Manager) noteOutsiders(s *service, id cluster.NodeID, seen FindResult) 
 	if seen.DiskUser != "" {
 		j.DiskUser = seen.DiskUser + " on " + m.nodeName(id)
 	}
+	m.noteDeviceUses(j, id, seen.DeviceUses)
 }
 
 // concludeEmigration is called when all nodes have answered a search.

@@ -94,7 +94,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 		m.awaitSlot(s, startSlot, ids...)
 		return
 	}
-	m.begin(s, &job{Kind: start, Origin: chosen, Why: m.why(s, chosen, online)})
+	m.begin(s, &job{Kind: start, Origin: chosen, Tried: s.spared(), Why: m.why(s, chosen, online)})
 }
 
 // considerLater calls Manager.consider once the current event handler has returned, after the requests that

@@ -101,6 +101,8 @@ type (
 		Unstarted bool `json:",omitempty"`
 		// Declined is set with Unstarted if only the administrator can resolve the error.
 		Declined bool `json:",omitempty"`
+		// Lacking is set if the start of a <service> has lacked a device or a link.
+		Lacking bool `json:",omitempty" since:"15"`
 		// Busy is set if the operation has not begun because the VM is busy, and says with what.
 		Busy string `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
@@ -189,6 +191,8 @@ type (
 		Killed bool `json:",omitempty"`
 		// ByGuest is set if the guest has powered itself off.
 		ByGuest bool `json:",omitempty"`
+		// ByUpdate is cluster.Health.ByUpdate.
+		ByUpdate bool `json:",omitempty" since:"15"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
@@ -276,6 +280,8 @@ type FindResult struct {
 	Emigrated bool `json:",omitempty"`
 	// DiskUser names an unmanaged guest on the node that has the VM's UUID or one of its disks.
 	DiskUser string `json:",omitempty"`
+	// DeviceUses lists what uses the file systems of a <service> that does not run on the node.
+	DeviceUses []cluster.DeviceUse `json:",omitempty" since:"15"`
 }
 
 // Definition is the libvirt XML of a VM, as read on one node.
@@ -433,7 +439,7 @@ var eventTypes = []Event{
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, OutageAccepted{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
-	BusyChanged{}, HoldChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{},
+	BusyChanged{}, HoldChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{}, DevicesReplaced{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

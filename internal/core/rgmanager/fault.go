@@ -130,7 +130,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 		return noRemedy, 0
 	}
 	on, r := s.MayRun[0], noRemedy
-	requested := s.StoppedBy == stop || s.StoppedBy == disable || s.StoppedBy == remove
+	requested := s.StopRequested || s.StoppedBy == stop || s.StoppedBy == disable || s.StoppedBy == remove
 	switch {
 	case s.State == cluster.Failed && !requested:
 		r = fenceOwner
@@ -165,7 +165,7 @@ func (m *Manager) couldContinue(s *service, r remedy, target cluster.NodeID) boo
 	if s.endsGuest(r) {
 		return m.startObstacle(s, target) == ""
 	}
-	return m.otherAccounts(s, target) == ""
+	return m.mismatch(s, target) == ""
 }
 
 // faultTimeout returns the fault_timeout of a service, or 0.

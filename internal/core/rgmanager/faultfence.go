@@ -35,6 +35,19 @@ func (m *Manager) fencesFor(s *service) bool {
 	return m.conf.FaultFencing && !s.removed && m.faultTimeout(s) > 0
 }
 
+// requested reports whether an administrator has caused the stops of a job, and so is there to act if one fails. A host
+// that shuts down cannot wait for that.
+func (m *Manager) requested(j *job) bool {
+	switch j.Kind {
+	case leave:
+		n := m.node(j.Origin)
+		return !n.HostShutdown && n.PendingEviction == nil
+	case relocate:
+		return j.Request != nil || j.Drain != 0
+	}
+	return j.Request != nil || j.Kind == remove || j.FollowsRequest
+}
+
 // mustRelease reports whether the stop of a VM fails if its node keeps a lock. That lets fault_fencing or the
 // requester act. Otherwise the VM counts as stopped, so that its retries start it when the storage returns.
 func (m *Manager) mustRelease(s *service) bool {
@@ -53,7 +66,8 @@ func (m *Manager) mustRelease(s *service) bool {
 func (m *Manager) worthStoppingAgain(s *service) bool {
 	id := s.MayRun[0]
 	mayHaveRecovered := s.State == cluster.Failed && !m.hasProblem(s, id, isStorageFault) && m.hostProblem(id) == ""
-	return mayHaveRecovered && m.node(id).PendingEviction == nil && m.fencingObstacle(id) == ""
+	endsUsers := s.isTree() && m.protocol >= featureRequestedStop
+	return (mayHaveRecovered || endsUsers) && m.node(id).PendingEviction == nil && m.fencingObstacle(id) == ""
 }
 
 // repeatedStopEnded condemns the node on which the stop of a VM has failed again.
@@ -77,7 +91,8 @@ func (m *Manager) scheduleEviction(id cluster.NodeID, s *service) {
 	n.PendingEviction, n.Spared = &pendingEviction{For: s.name}, ""
 	n.Policy, n.Until = conf.ShutdownMigrate, m.Now+m.conf.ShutdownTimeout.Milliseconds()
 	m.forgetVacated(id)
-	m.note(0, "warning", "%s cannot run or stop %s; moving its other VMs before it is fenced", m.nodeName(id), s.name)
+	m.note(0, "warning", "%s cannot run or stop %s; moving its other services before it is fenced; to prevent that, run %s",
+		m.nodeName(id), s.name, s.sparingCommand())
 }
 
 // cancelEviction cancels the pending fault_fencing of a node.
@@ -209,9 +224,13 @@ func (m *Manager) cannotStopTree(id cluster.NodeID) bool {
 	return slices.ContainsFunc(m.order, func(s *service) bool { return s.isTree() && s.State == cluster.Failed && s.MayRun.Has(id) })
 }
 
-// worksOn reports whether a service works on a node, and must leave before that node is fenced.
+// worksOn reports whether a service works on a node, and must leave or stop before that node is fenced.
 func (m *Manager) worksOn(s *service, id cluster.NodeID) bool {
-	return s.Owner == id && m.savedFromEviction(s, id) && !m.trapped(s) && s.Impairment.Fault != cluster.FaultDead
+	if s.Owner != id {
+		return false
+	}
+	leaves := m.savedFromEviction(s, id) || m.protocol >= featureRequestedStop && m.cannotStopTree(id)
+	return leaves && !m.trapped(s) && s.Impairment.Fault != cluster.FaultDead
 }
 
 // whySpared returns why a node that was condemned because of s should not be fenced after all, or "" if it

@@ -57,7 +57,7 @@ func (m *Manager) finished(s *service, j *job) {
 	}
 	fresh := slices.DeleteFunc(slices.Clone(j.Joined), j.Tried.Has)
 	m.afterJob(s, j, fresh)
-	if j.Kind == stop && j.Remedy {
+	if j.repeatsStop() {
 		m.repeatedStopEnded(s)
 	}
 	m.dependants(s.name)
@@ -134,7 +134,7 @@ func (m *Manager) answer(s *service, result cluster.Result, owner cluster.NodeID
 	}
 	reply := Reply{On: r.From, ID: r.ID, Result: result, Owner: owner, Declined: s.Job.declined}
 	if result != cluster.Success {
-		reply.Problem = cmp.Or(s.Job.Why.Summary(), m.objection(*r, s, result))
+		reply.Problem = cmp.Or(s.Job.Why.Summary(), m.objection(*r, s, result)) + m.retryNotice(s)
 	}
 	m.do(reply)
 }

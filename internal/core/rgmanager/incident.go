@@ -26,7 +26,7 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	case m.impairedCause(s) != "":
 		return &cluster.Incident{Kind: cluster.IncidentImpaired, Cause: m.impairedCause(s)}
 	case s.Backoff.Reported && (s.Job != nil || s.SlotWait != nil): // the incident lasts until a retry succeeds
-		return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
+		return m.downIncident(s)
 	case s.Job != nil || s.SlotWait != nil:
 		return nil
 	case s.State == cluster.Failed:
@@ -44,7 +44,15 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	if len(s.MayRun) > 0 {
 		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: "it may still be running on " + m.names(s.MayRun)}
 	}
-	return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
+	return m.downIncident(s)
+}
+
+func (m *Manager) downIncident(s *service) *cluster.Incident {
+	cause := m.downCause(s)
+	if notice := m.retryNotice(s); notice != "" {
+		cause = strings.TrimSuffix(cause, ".") + notice
+	}
+	return &cluster.Incident{Kind: cluster.IncidentDown, Cause: cause}
 }
 
 // impairedCause explains why a VM starts successfully but does not work, for example because it keeps

@@ -81,6 +81,8 @@ type job struct {
 	Hung bool `json:",omitempty"`
 	// Forced is set in the disable of clusvcadm --force-off.
 	Forced bool `json:",omitempty"`
+	// FollowsRequest is set if an administrator has stopped or moved the service's dependency, or has changed its resources.
+	FollowsRequest bool `json:",omitempty" since:"15"`
 	// Awaits lists the predecessors for which the queued start waits. Waited stays set, because a job waits only once.
 	Awaits []string `json:",omitempty"`
 	Waited bool     `json:",omitempty"`
@@ -117,6 +119,8 @@ type job struct {
 	// Emigrated and DiskUser summarize those fields of the answers in the phase finding. See FindResult.
 	Emigrated bool   `json:",omitempty"`
 	DiskUser  string `json:",omitempty"`
+	// DeviceUsers holds FindResult.DeviceUses by node, in the phase finding.
+	DeviceUsers map[cluster.NodeID][]cluster.DeviceUse `json:",omitempty" since:"15"`
 
 	// postponed is set as the job ends, if it has found the VM busy.
 	postponed bool
@@ -136,6 +140,9 @@ func (j *job) starts() bool {
 
 // inPlace reports whether a requested job says nothing about where its service should run.
 func (j *job) inPlace() bool { return j.Kind == restart || j.Kind == control }
+
+// repeatsStop reports whether the job is the last attempt at a failed stop before fault_fencing fences the node.
+func (j *job) repeatsStop() bool { return j.Kind == stop && j.Remedy }
 
 // acts reports whether the job is waiting for Node to complete an operation.
 func (j *job) acts() bool {
@@ -239,7 +246,7 @@ func (m *Manager) startNow(s *service) {
 	s.suspect(j.Node)
 	j.Phase = starting // the job keeps the start slot that it took in the phase finding
 	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry,
-		Enables: m.askedFor(s, enable, enableByDomain)})
+		Enables: m.askedFor(s, enable, enableByDomain), Devices: s.Trials.Devices})
 }
 
 // stopOn stops the service on node id as soon as a stop slot is free. Meanwhile the service is in state
@@ -279,7 +286,7 @@ func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
 	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
 	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j),
-		IfIdle: m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced,
+		IfIdle: m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced, Requested: m.requested(j), EndsUsers: j.repeatsStop(),
 		Restarts: mayBeRefused && m.askedFor(s, restart, relocate), Releases: m.mustRelease(s)})
 }
 

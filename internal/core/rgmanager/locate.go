@@ -32,7 +32,7 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j := s.Job
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
 	j.Phase, j.Awaiting, j.RunningOn, j.Unknown = p, ids, nil, nil
-	j.Emigrated, j.DiskUser = false, ""
+	j.Emigrated, j.DiskUser, j.DeviceUsers = false, "", nil
 	for _, id := range []cluster.NodeID{j.Node, j.Target} {
 		if n := m.node(id); p == settling && n.isMember() && !m.hasReportedService(s, id) {
 			j.Unknown = j.Unknown.With(id) // the node would not receive the query
@@ -40,7 +40,7 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	}
 	op := m.opOf(s)
 	for _, id := range ids {
-		m.find(id, FindQuery{op, s.name}, j.Retry)
+		m.find(id, FindQuery{op, s.name, m.soughtDevices(s)}, j.Retry)
 	}
 	if len(ids) == 0 {
 		m.laterFor(s, m.located)
@@ -111,10 +111,10 @@ func (m *Manager) located(s *service) {
 		j.addReason(reason.New(whyEmigrated, s.name))
 		m.giveUp(s, cluster.Failure)
 	case j.DiskUser != "":
-		j.Fault = reason.New(whyDiskInUse, j.DiskUser)
-		j.addReason(j.Fault)
-		m.failed(s, j.Node, &cluster.ResourceFailure{Resource: s.name, Operation: "start", Code: -1, Output: j.Fault.String()})
-		m.giveUp(s, cluster.Failure)
+		m.refuseStart(s, reason.New(whyDiskInUse, j.DiskUser))
+	case !disables && !m.deviceInUse(s).IsZero():
+		m.endRetries(s)
+		m.refuseStart(s, m.deviceInUse(s))
 	case m.startNodeLost(s):
 		m.transition(s, cluster.Recovering)
 		j.Phase = "" // release the slot
@@ -139,6 +139,16 @@ func (m *Manager) located(s *service) {
 	default:
 		m.startInOrder(s)
 	}
+}
+
+// refuseStart ends a job whose search has found something else on the service's disks.
+func (m *Manager) refuseStart(s *service, why reason.Reason) {
+	j := s.Job
+	m.noteAttempt(s, j.Node, "warning", "Not starting %s: %s", s.name, why)
+	j.Fault = why
+	j.addReason(why)
+	m.failed(s, j.Node, &cluster.ResourceFailure{Resource: s.name, Operation: "start", Code: -1, Output: why.String()})
+	m.giveUp(s, cluster.Failure)
 }
 
 // suspectLastOwner blocks a start if the node where the service last ran could not tell whether it still runs

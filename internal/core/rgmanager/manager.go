@@ -303,6 +303,8 @@ func (m *Manager) applyOtherTools(ev Event) {
 		m.manualStart(ev)
 	case Noted:
 		m.noted(ev)
+	case DevicesReplaced:
+		m.devicesReplaced(ev)
 	}
 }
 

@@ -23,7 +23,8 @@ func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func
 // mayMove reports whether a VM that runs on `from` may be relocated to another node.
 func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
 	healthy := len(m.node(to).Health.Problems) == 0
-	return !m.awaitsLibvirt(s, to) && m.otherAccounts(s, to) == "" && (healthy || !m.hasProblem(s, to, m.forbidden(s, from, to, false)))
+	hasData := m.mismatch(s, to) == "" && m.mountObstacle(s, to) == ""
+	return !m.awaitsLibvirt(s, to) && hasData && (healthy || !m.hasProblem(s, to, m.forbidden(s, from, to, false)))
 }
 
 // mayTry reports whether the manager may move a running service to a node by itself, with a job of the kind
@@ -110,7 +111,7 @@ func isOldData(p *cluster.Problem) bool { return p.Need.Kind.MayBeOld() || isUns
 
 // whyNotMoved explains why mayMove is false for a node.
 func (m *Manager) whyNotMoved(s *service, to cluster.NodeID) reason.Reason {
-	why := reason.New(placement.NotReady, cmp.Or(m.problems(s, to, m.forbidden(s, s.Owner, to, false)), m.otherAccounts(s, to), m.diskInUse(s, to)))
+	why := reason.New(placement.NotReady, cmp.Or(m.problems(s, to, m.forbidden(s, s.Owner, to, false)), m.mismatch(s, to), m.mountObstacle(s, to), m.diskInUse(s, to)))
 	if m.awaitsLibvirt(s, to) {
 		why = reason.New(placement.NoLibvirt)
 	}

@@ -56,6 +56,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 		}
 		m.noteStart(s, j.Node, ev.Error)
 		if ev.Error != "" {
+			m.noteFailedStart(s, ev.Lacking)
 			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
 			m.disown(s, j.Node, cluster.Recoverable)
 			if j.Phase = cleaning; ev.Unstarted {
@@ -67,7 +68,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 				m.tryNext(s)
 				return
 			}
-			m.do(Stop{Op: m.opOf(s), On: j.Node, Service: s.name, Quiet: j.Retry})
+			m.do(Stop{Op: m.opOf(s), On: j.Node, Service: s.name, Quiet: j.Retry, Requested: m.requested(j)})
 			return
 		}
 		m.note(j.Node, "notice", "Service %s started", s.name)
@@ -127,6 +128,7 @@ func (m *Manager) stopFailed(s *service, why string) {
 	result := cluster.Aborted
 	m.disown(s, j.Node, cluster.Failed)
 	s.Changed = m.Now
+	s.StopRequested = m.protocol >= featureRequestedStop && m.requested(j)
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
 	if s.Trials.StopUnreliable && m.fencesFor(s) {
@@ -257,7 +259,7 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 				m.interrupt(s, reason.New(whyRestartedAnd, m.unmet(s)))
 				return
 			case m.ready().Has(j.Node): // the node resumes the start
-				m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name})
+				m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Devices: s.Trials.Devices})
 				return
 			}
 		}

@@ -37,6 +37,9 @@ func (m *Manager) candidates(s *service, online cluster.NodeIDs) cluster.NodeIDs
 	if !m.startable(s) {
 		return nil
 	}
+	for _, id := range s.spared() {
+		online = online.Without(id)
+	}
 	online = m.withoutRivals(s, online, (*service).takes)
 	rate := m.rater(s, online)
 	return filter(online, func(id cluster.NodeID) bool {

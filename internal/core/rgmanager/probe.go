@@ -98,6 +98,9 @@ func (m *Manager) probed(ev Probed) {
 func (m *Manager) nodeAvailable(id cluster.NodeID) {
 	m.node(id).Shared.FailbackDue = m.node(id).storageBlocks()
 	for _, s := range m.order {
+		if len(s.spared()) > 0 { // the node may have been repaired
+			s.Starts.Faulty = s.Starts.Faulty.Without(id)
+		}
 		if !m.awaitsLibvirt(s, id) {
 			m.thaw(s, id)
 		}

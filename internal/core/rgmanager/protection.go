@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -178,7 +179,7 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 		}
 	}
 	for _, id := range m.eligible() {
-		if problem := m.startObstacle(s, id); problem != "" && len(causes) < maxOthers {
+		if problem := cmp.Or(m.startObstacle(s, id), m.mountObstacle(s, id)); problem != "" && len(causes) < maxOthers {
 			causes = append(causes, "on "+m.nodeName(id)+", "+problem)
 		}
 	}

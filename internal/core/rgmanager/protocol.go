@@ -8,6 +8,16 @@ const (
 	NewestProtocol = 15 // release 0.8.0
 )
 
+// The features of protocol 15.
+const (
+	featureNarrowRetry   = 15 // a <service> is retried only where its start has lacked a device or a link
+	featureDevices       = 15 // a <service> starts neither on another LUN nor while its file system is in use
+	featureRequestedStop = 15 // fault_fencing spares a node after a requested stop, is announced, and stops all <service>s first
+)
+
+// ComparesDevices reports whether all members support featureDevices.
+func (m *Manager) ComparesDevices() bool { return m.protocol >= featureDevices }
+
 // speak switches to the protocol version of a view. 0 keeps the current version.
 func (m *Manager) speak(protocol int) {
 	if protocol > m.protocol {
@@ -15,5 +25,24 @@ func (m *Manager) speak(protocol int) {
 	}
 	if protocol != 0 {
 		m.protocol = protocol
+	}
+	if m.protocol < featureDevices {
+		m.dropProtocol15()
+	}
+}
+
+// dropProtocol15 clears the state that protocol 14 cannot represent.
+func (m *Manager) dropProtocol15() {
+	for _, s := range m.Services {
+		s.Starts, s.StopRequested, s.Trials.Devices = failedStarts{}, false, nil
+		if j := s.Job; j != nil {
+			j.FollowsRequest, j.DeviceUsers = false, nil
+		}
+	}
+	for _, n := range m.allNodes {
+		n.Health.NodeHealth = n.Health.Protocol14()
+	}
+	for _, w := range m.Timers {
+		w.Due = 0
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // startObstacle returns why a start on a node is known to fail, or "" if no problem is known.
 func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
-	return cmp.Or(m.staleRecord(s, id), m.problems(s, id, preventsStart), m.otherAccounts(s, id), m.diskInUse(s, id))
+	return cmp.Or(m.staleRecord(s, id), m.problems(s, id, preventsStart), m.mismatch(s, id), m.diskInUse(s, id))
 }
 
 // staleRecord returns why a node cannot start a VM from its record, or "" if it can.
@@ -46,7 +46,7 @@ func (m *Manager) predict(a Action) string {
 	switch a := a.(type) {
 	case Start:
 		if s := m.Services[a.Service]; s != nil {
-			return m.startObstacle(s, a.On)
+			return cmp.Or(m.startObstacle(s, a.On), m.mountObstacle(s, a.On))
 		}
 	case Migrate:
 		if s := m.Services[a.Service]; s != nil {

@@ -52,7 +52,8 @@ func (m *Manager) broken(ev Broken) {
 		m.begin(s, &job{Kind: locateOnly, Origin: ev.Node, Why: reason.New(whyEndedOn, m.nodeName(ev.Node))})
 		return
 	}
-	m.fail(s, reason.New(whyStatusCheck, m.nodeName(ev.Node), ev.Reason))
+	m.begin(s, &job{Kind: recovery, Origin: s.Owner, FollowsRequest: ev.ByUpdate && m.protocol >= featureRequestedStop,
+		Why: reason.New(whyStatusCheck, m.nodeName(ev.Node), ev.Reason)})
 }
 
 // failed records which resource of a service failed on a node, for clustat.
@@ -88,6 +89,7 @@ func (m *Manager) fail(s *service, why reason.Reason) {
 func (m *Manager) recover(s *service) {
 	j := s.Job
 	policy := strings.ToLower(s.conf.Recovery)
+	m.noteUnfitOwner(s, j.Origin)
 	switch {
 	// If MayRun is not empty, the service may have moved, so the later cases first ask the nodes whether they
 	// run it.

@@ -22,6 +22,8 @@ func RequestID(ev Event) string {
 		return ev.ID
 	case Noted:
 		return ev.ID
+	case DevicesReplaced:
+		return ev.ID
 	case RecordRestored:
 		return ev.ID
 	case Proposed:

@@ -84,6 +84,8 @@ type observed struct {
 	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,
 	// "recover" if a recovery left the service stopped, and "disable" or "remove" if the stop of such a job failed.
 	StoppedBy kind `json:",omitempty"`
+	// StopRequested is set if the service is failed after a stop that an administrator has caused.
+	StopRequested bool `json:",omitempty" since:"15"`
 
 	// MayRun holds every node that may be running the service. The service starts on a node
 	// only when no other node is left in this set.
@@ -129,6 +131,8 @@ type activity struct {
 	// Backoff counts recent failures. FaultTimer is the timer for fault_timeout.
 	Backoff    backoff `json:",omitzero"`
 	FaultTimer Op      `json:",omitzero"`
+	// Starts holds the failed starts of a <service> since it last ran.
+	Starts failedStarts `json:",omitzero" since:"15"`
 	// Unready is set from the expiry of ready_timeout until the guest is ready. It delays nothing.
 	Unready bool `json:",omitempty"`
 	// Boot and Turn are the service's part in the start order.

@@ -1,7 +1,9 @@
 package rgmanager
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/core/reason"
@@ -20,6 +22,8 @@ type trials struct {
 	// RanOn is the node that has run the service last. Its Accounts own the data.
 	RanOn    cluster.NodeID `json:",omitempty"`
 	Accounts string         `json:",omitempty"`
+	// Devices has the identities of the devices that hold the data, by path.
+	Devices map[string]string `json:",omitempty" since:"15"`
 	// StopUnreliable keeps fault_fencing from fencing one node after another for an agent whose stop always fails.
 	// It lasts until a stop succeeds.
 	StopUnreliable bool `json:",omitempty"`
@@ -45,6 +49,7 @@ func (m *Manager) noteStart(s *service, id cluster.NodeID, failure string) {
 		t.Failures = nil
 	}
 	t.Proven, t.RanOn, t.Accounts = t.Proven.With(id), id, m.factsOn(s, id).Accounts
+	m.learnDevices(s, id)
 }
 
 // reviseTrials applies a node's new health report. A failed start no longer counts once a known cause has ended.
@@ -54,7 +59,13 @@ func (m *Manager) reviseTrials(id cluster.NodeID, before *health) {
 		if s.Trials.RanOn == id && accounts != "" {
 			s.Trials.Accounts = accounts
 		}
-		repaired := m.node(id).Health.fitness(s) < before.fitness(s) || earlier != "" && earlier != accounts
+		if s.startedOn(id) {
+			m.learnDevices(s, id)
+		}
+		renamed := slices.ContainsFunc(before.Services[s.name].Disks, func(d cluster.ServiceDevice) bool {
+			return cluster.DifferentDevices(d.ID, m.factsOn(s, id).Device(d.Path))
+		})
+		repaired := m.node(id).Health.fitness(s) < before.fitness(s) || earlier != "" && earlier != accounts || renamed
 		if repaired && s.Trials.Failures[id] != "" {
 			s.Trials.Failures = maps.Clone(s.Trials.Failures)
 			if delete(s.Trials.Failures, id); len(s.Trials.Failures) == 0 {
@@ -66,6 +77,11 @@ func (m *Manager) reviseTrials(id cluster.NodeID, before *health) {
 
 func (m *Manager) factsOn(s *service, id cluster.NodeID) cluster.ServiceFacts {
 	return m.node(id).Health.Services[s.name]
+}
+
+// mismatch returns why a node could not continue with the service's data, or "".
+func (m *Manager) mismatch(s *service, id cluster.NodeID) string {
+	return cmp.Or(m.otherDevice(s, id), m.otherAccounts(s, id))
 }
 
 // otherAccounts returns why a node's database server could not read the service's data, or "".

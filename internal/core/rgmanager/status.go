@@ -57,7 +57,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			st.Fencing = append(st.Fencing, f)
 		}
 	}
-	online, anyProblems := m.eligible(), m.anyProblems()
+	online, anyProblems, coming := m.eligible(), m.anyProblems(), comingFences{m: m}
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
 			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.Shown(s.Changed) / 1000,
@@ -77,6 +77,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		}
 		svc.Unready = s.overdue()
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
+		svc.FaultFencing = coming.of(s)
 		st.Services = append(st.Services, svc)
 	}
 	return st

@@ -25,6 +25,8 @@ type timer struct {
 	Service string `json:",omitempty"`
 	// Until is set for a timer that another member continues instead of restarting it.
 	Until Time `json:",omitempty"`
+	// Due is when the timer is expected to expire, for the status.
+	Due Time `json:",omitempty" since:"15"`
 }
 
 func (w *timer) remaining(now Time) time.Duration {
@@ -98,8 +100,16 @@ func (m *Manager) startDeadline(s *service, p purpose, d time.Duration) Op {
 func (m *Manager) addTimer(w *timer) Op {
 	w.Op, w.On = m.nextOp(), m.lowestMember()
 	m.Timers[w.Op.N] = w
-	m.do(w.wait(m.Now))
+	m.runTimer(w)
 	return w.Op
+}
+
+// runTimer has the member w.On run a timer.
+func (m *Manager) runTimer(w *timer) {
+	if m.protocol >= featureRequestedStop {
+		w.Due = m.Now + w.remaining(m.Now).Milliseconds()
+	}
+	m.do(w.wait(m.Now))
 }
 
 // keepTimer ensures that *op is a running timer of the service with purpose p. An empty p cancels the

@@ -40,6 +40,10 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	} else if to == cluster.Starting {
 		s.followHold()
 	}
+	if to == cluster.Started || to == cluster.Disabled {
+		s.Starts = failedStarts{}
+	}
+	s.StopRequested = s.StopRequested && to == cluster.Failed
 	switch s.State = to; to {
 	case cluster.Starting, cluster.Started, cluster.Recovering:
 		m.setWant(s, wantEnabled)

@@ -125,7 +125,7 @@ func (h *Host) beginCopy(ctx context.Context, name string, mv cluster.DiskMove) 
 		return j, err
 	}
 	if err := h.writeDiskJournal(name, j); err != nil {
-		return j, errors.Join(err, h.discardTarget(ctx, mv.To))
+		return j, errors.Join(err, h.discardTarget(ctx, mv.To, mv.Device))
 	}
 	flags := libvirt.DOMAIN_BLOCK_COPY_TRANSIENT_JOB
 	if target.IsDevice {
@@ -210,7 +210,7 @@ func (h *Host) EndDiskMove(ctx context.Context, name string, mv cluster.DiskMove
 			end.Warning = strings.TrimPrefix(end.Warning+"; "+mv.To+" is larger than the disk, which grows to that size at the VM's next start", "; ")
 		}
 	case !disk.moved && j.Move.Phase == cluster.DiskCopying && !end.Stopped:
-		if err := h.discardTarget(ctx, mv.To); err != nil {
+		if err := h.discardTarget(ctx, mv.To, mv.Device); err != nil {
 			h.note(name, "cannot remove the incomplete copy: "+err.Error())
 		}
 	}

@@ -52,7 +52,7 @@ func (h *Host) PlanDiskMove(ctx context.Context, name string, mv cluster.DiskMov
 		err = fmt.Errorf("%s has %d bytes, but disk %s has %d", mv.To, target.Size, planned.Disk, source.size)
 	case target.IsDevice:
 	case target.Exists:
-		err = fmt.Errorf("%s already exists; choose another name, or delete it if a failed move has left it and no VM uses it", mv.To)
+		err = fmt.Errorf("%s %w; choose another name, or delete it if a failed move has left it and no VM uses it", mv.To, overwrite.ErrExists)
 	case storage.IsDevice(mv.To):
 		err = fmt.Errorf("the device %s does not exist on %s; activate it there first", mv.To, h.node)
 	default:
@@ -78,7 +78,7 @@ const probePrefix = ".cmand-probe-"
 // RemoveProbe removes the file that PlanDiskMove has created, if any.
 func (h *Host) RemoveProbe(ctx context.Context, probe string) {
 	if strings.HasPrefix(filepath.Base(probe), probePrefix) {
-		h.discardTarget(ctx, probe) // an empty file is harmless
+		h.discardTarget(ctx, probe, "") // an empty file is harmless
 	}
 }
 
@@ -200,10 +200,14 @@ func (h *Host) BeforeDeviceCopy(check func(ctx context.Context, service string, 
 }
 
 // discardTarget removes a file that a move has created. On a device, it erases the signatures that the move has
-// copied, so that the move can be repeated.
-func (h *Host) discardTarget(ctx context.Context, path string) error {
+// copied, so that the move can be repeated. `id` is the identity of that device, whose name may since have passed to
+// another one.
+func (h *Host) discardTarget(ctx context.Context, path, id string) error {
 	_, err := onStorage(ctx, h, path, func() (string, error) {
 		if info, err := os.Stat(path); err == nil && info.Mode().Type() == fs.ModeDevice {
+			if found := blockdev.Numbered("", blockdev.Number(path)).ID(); id != "" && string(found) != id {
+				return "", fmt.Errorf("%s is no longer the device with the copy (%s)", path, id)
+			}
 			_, err := storage.LocalShell(ctx, "wipefs --all "+cluster.ShellWord(path))
 			return "", errors.Join(err, overwrite.Probe{Path: path}.Write(nil, 0))
 		}

@@ -3,6 +3,7 @@ package overwrite
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -13,13 +14,20 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
+// These mark the errors that advise erasing a device or deleting a file. The caller shows them only if no host has
+// another objection.
+var (
+	ErrHasData = errors.New("contains data")
+	ErrExists  = errors.New("already exists")
+)
+
 // checkContent returns an error if a device holds something that another host or cluster may be using.
 func checkContent(ctx context.Context, device string) error {
 	content, err := contentOf(ctx, device)
 	if err != nil || content == "" {
 		return err
 	}
-	return fmt.Errorf("%s contains data (%s); if no host or guest uses it, erase it with 'wipefs --all %[1]s; blkdiscard --zeroout --length 1M %[1]s'", cluster.ShellWord(device), content)
+	return fmt.Errorf("%s %w (%s); if no host or guest uses it, erase it with 'wipefs --all %[1]s; blkdiscard --zeroout --length 1M %[1]s'", cluster.ShellWord(device), ErrHasData, content)
 }
 
 func contentOf(ctx context.Context, device string) (string, error) {

@@ -7,11 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -26,6 +22,7 @@ type Users struct {
 	VMs        []diskuse.VM
 	Services   conf.StorageUses
 	QuorumDisk string // its path, if cluster.conf has one
+	Except     string // a VM that does not count
 }
 
 // ErrUnreadable means that this host cannot open the device, as on a DRBD secondary.
@@ -41,15 +38,30 @@ func (u Users) Check(ctx context.Context, path string) error {
 
 // CheckUnused is Check for a path whose content the caller knows to be its own.
 func (u Users) CheckUnused(path string) error {
-	if err := u.CheckUnclaimed(path, ""); err != nil || blockdev.Number(path) == "" {
+	if err := u.checkUnclaimed(path, ""); err != nil || blockdev.Number(path) == "" {
 		return err
 	}
 	return checkClosed(path)
 }
 
-// CheckUnclaimed returns an error if a definition or cluster.conf names the path, or a device that overlaps it. `id` is
+// CheckUnusedAs is CheckUnused for the device with the identity that another host has found at the path. This host
+// may have that device under another name, or be unable to open it.
+func (u Users) CheckUnusedAs(path string, id blockdev.ID) error {
+	if err := u.checkUnclaimed(path, id); err != nil {
+		return err
+	}
+	if here := blockdev.Named(u.Root, path); here == "" || id.Differs(here.ID()) {
+		return nil
+	}
+	if err := checkClosed(path); !errors.Is(err, ErrUnreadable) {
+		return err
+	}
+	return nil
+}
+
+// checkUnclaimed returns an error if a definition or cluster.conf names the path, or a device that overlaps it. `id` is
 // the identity that another host has found there, or "".
-func (u Users) CheckUnclaimed(path string, id blockdev.ID) error {
+func (u Users) checkUnclaimed(path string, id blockdev.ID) error {
 	device := blockdev.Numbered(u.Root, blockdev.Number(path))
 	if id.Differs(device.ID()) {
 		device = ""
@@ -66,6 +78,7 @@ func (u Users) CheckUnclaimed(path string, id blockdev.ID) error {
 	}
 	target := diskuse.VM{Images: []diskuse.Image{{Names: []string{path, diskuse.Resolve(path)}, Device: cmp.Or(id, device.ID())}}}
 	vms := slices.Concat(u.VMs, diskuse.Defined(u.Root, u.VMs))
+	vms = slices.DeleteFunc(vms, func(vm diskuse.VM) bool { return u.Except != "" && vm.Name == u.Except })
 	if i := slices.IndexFunc(vms, target.Conflicts()); i >= 0 {
 		return fmt.Errorf("%s is a disk of the VM %s", path, vms[i].Name)
 	}
@@ -81,17 +94,8 @@ func checkClosed(path string) error {
 		return fmt.Errorf("%w %s: %w", ErrUnreadable, path, err)
 	}
 	unix.Close(fd)
-	number := blockdev.Number(path)
-	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	for _, link := range descriptors {
-		// Check the name first, because stat could hang on another file.
-		if target, _ := os.Readlink(link); !strings.HasPrefix(target, "/dev/") || blockdev.Number(link) != number {
-			continue
-		}
-		pid := strings.Split(link, "/")[2]
-		if info, err := os.Lstat(link); err == nil && info.Mode()&0o200 != 0 && pid != strconv.Itoa(os.Getpid()) {
-			return fmt.Errorf("%s is in use: process %s has it open for writing", path, pid)
-		}
+	if pid := blockdev.Writers()[blockdev.Number(path)]; pid != 0 {
+		return fmt.Errorf("%s is in use: process %d has it open for writing", path, pid)
 	}
 	return nil
 }

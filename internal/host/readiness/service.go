@@ -32,9 +32,16 @@ func (c *vmCheck) service(ctx context.Context) {
 	for _, text := range r.Advice {
 		c.add(whole, cluster.Unchecked, "man cluster-resources", "%s", text)
 	}
-	for _, path := range r.Devices {
-		var l storage.Location
+	locate := func(path string) (l storage.Location) {
 		c.onStorage(ctx, func() { l = c.survey.Locate(ctx, domxml.Disk{Type: "block", Source: domxml.Source{Dev: path}}) })
+		return l
+	}
+	for i, d := range r.Disks {
+		l := locate(d.Path)
+		r.Disks[i].ID, r.Disks[i].Local = string(l.Device), l.Local != ""
+	}
+	for _, path := range r.Devices {
+		l := locate(path)
 		if c.use(l.Targets...); !c.isOutage(l.Err) {
 			c.requireAs(cluster.StartBlocker, lookupError(l.Err), need("disk", path), missingRemedy(path))
 		}

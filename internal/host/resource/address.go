@@ -50,7 +50,7 @@ func (t *task) address() error {
 		}
 		at, subnet, but := t.choose(ip)
 		if at == nil {
-			return t.refuse(1, "no usable interface is in the subnet of %s%s", ip, but)
+			return lacking(t.refuse(1, "no usable interface is in the subnet of %s%s", ip, but))
 		}
 		if !hasBits {
 			bits = fmt.Sprint(subnet.Bits())

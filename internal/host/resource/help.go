@@ -31,7 +31,7 @@ var parameterHelp = map[string]string{
 	"options":                 "Comma-separated mount options.",
 	"force_unmount":           "1: kill processes that keep the file system busy when it is stopped.",
 	"force_fsck":              "1: run fsck before every mount.",
-	"self_fence":              "1: reboot the node immediately if the resource cannot be stopped.",
+	"self_fence":              "1: reboot the node immediately if the resource cannot be stopped, unless the stop was requested.",
 	"quick_status":            "1: check only that the file system is mounted, without reading or writing.",
 	"nfsrestart":              "1: restart the NFS server if unmounting fails. Requires force_unmount.",
 	"no_unmount":              "1: leave the file system mounted when the service stops.",

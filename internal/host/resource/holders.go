@@ -62,8 +62,7 @@ func (t *task) claimed(number, path string) bool {
 				return err != nil, nil
 			}
 		}
-		drivers, _ := filepath.Glob("/sys/fs/*/" + name) // ext4 and XFS list their devices
-		return len(drivers) > 0, nil
+		return hasDriver(name), nil
 	})
 	return busy || err != nil
 }
@@ -87,16 +86,26 @@ func (s strayMount) onHost() bool {
 	return slices.Contains(s.pids, os.Getpid()) || slices.Contains(s.pids, 1)
 }
 
-func strayMounts(number string) (found []strayMount) {
+func (s strayMount) describe() string {
+	if s.onHost() {
+		return s.Point
+	}
+	return s.Point + " in the mount namespace of " + describeProcess(s.pids[0])
+}
+
+// allMounts returns the mounts of all namespaces that have a process, the latest of each namespace first.
+func allMounts() (found []strayMount) {
 	for _, pids := range namespaces() {
 		table, _ := mounts.Read(fmt.Sprintf("/proc/%d/mountinfo", pids[0])) // the process may have exited
 		for _, m := range slices.Backward(table) {
-			if m.Number == number {
-				found = append(found, strayMount{m, pids})
-			}
+			found = append(found, strayMount{m, pids})
 		}
 	}
 	return found
+}
+
+func strayMounts(number string) []strayMount {
+	return slices.DeleteFunc(allMounts(), func(m strayMount) bool { return m.Number != number })
 }
 
 func usersOfDevice(number string) []int {
@@ -107,11 +116,7 @@ func usersOfDevice(number string) []int {
 func holdersOf(number string) string {
 	var by []string
 	for _, s := range strayMounts(number) {
-		if s.onHost() {
-			by = append(by, "the mount on "+s.Point)
-		} else {
-			by = append(by, "the mount on "+s.Point+" in the mount namespace of "+describeProcess(s.pids[0]))
-		}
+		by = append(by, "the mount on "+s.describe())
 	}
 	for _, pid := range usersOfDevice(number) {
 		by = append(by, describeProcess(pid))
@@ -119,26 +124,46 @@ func holdersOf(number string) string {
 	return cmp.Or(cluster.Abbreviate(by), "the kernel, as for an overlay, a loop device, the NFS server or a mount namespace without processes; see findmnt -t overlay,nsfs and losetup")
 }
 
-// dislodge removes the stray mounts of a device, and returns the processes that must end. A namespace that has
-// only inherited the mount keeps its processes, unless `last` says that the unmounts have not helped.
+// dislodge takes one step towards the release of a device, and returns the processes that must end.
+//
+// An unmount on the host also removes the copies that other namespaces have inherited, so those namespaces are left
+// alone until the host has no mount. A namespace that keeps such a copy loses only the mount. One that has mounted the
+// file system for itself, such as a container, ends, because it would write below the mount point. So does one in
+// which the unmount still fails when `last` is set. A guest never needs a mount on which it has no open file.
 func (u *unmounting) dislodge(number string, last bool) []int {
+	stray := strayMounts(number)
+	if slices.ContainsFunc(stray, func(s strayMount) bool { return s.Point == "/" && s.onHost() }) {
+		return nil // the resource has mounted the system disk
+	}
 	pids := usersOfDevice(number)
-	for _, s := range strayMounts(number) {
-		if s.Point == "/" && s.onHost() {
-			return nil // the resource has mounted the system disk
-		}
-		root := fmt.Sprintf("/proc/%d/root", s.pids[0])
-		top, err := mountOf(root + s.Point)
-		chroot, _ := os.Readlink(root)
-		reachable := err == nil && top.Mnt_id == uint64(s.ID) && chroot == "/"
-		if reachable && (s.onHost() || s.Point == u.point) {
-			if _, err := u.run("umount", "--namespace", fmt.Sprint(s.pids[0]), "--lazy", "--no-canonicalize", "--", s.Point); err == nil || !last {
-				continue
+	if slices.ContainsFunc(stray, strayMount.onHost) {
+		for _, s := range stray {
+			if s.onHost() {
+				u.hostPoints = append(u.hostPoints, s.Point)
+				u.unmountStray(s)
 			}
 		}
-		if !s.onHost() {
+		return pids
+	}
+	for _, s := range stray {
+		switch inherited := s.Point == u.point || slices.Contains(u.hostPoints, s.Point); {
+		case slices.ContainsFunc(s.pids, isGuest):
+			u.unmountStray(s)
+		case !inherited, !u.unmountStray(s) && last:
 			pids = append(pids, s.pids...)
 		}
 	}
 	return pids
+}
+
+// unmountStray unmounts a mount in its namespace, unless another mount covers it, and reports whether that has worked.
+func (u *unmounting) unmountStray(s strayMount) bool {
+	root := fmt.Sprintf("/proc/%d/root", s.pids[0])
+	top, err := mountOf(root + s.Point)
+	chroot, _ := os.Readlink(root)
+	if reachable := err == nil && top.Mnt_id == uint64(s.ID) && chroot == "/"; !reachable {
+		return false
+	}
+	_, err = u.run("umount", "--namespace", fmt.Sprint(s.pids[0]), "--lazy", "--no-canonicalize", "--", s.Point)
+	return err == nil
 }

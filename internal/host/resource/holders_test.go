@@ -21,6 +21,7 @@ func TestStopNeedsTheDevice(t *testing.T) {
 		{"a private copy", "unshare -m" + ready, "/mnt/data in the mount namespace of sleep", "1"},
 		{"a container's volume", `unshare -m sh -c 'mount --bind /mnt/data /mnt/other; exec "$@"' sh` + ready, "/mnt/other in the mount namespace", "0"},
 		{"a bind mount", "mount --bind /mnt/data /mnt/other", "the mount on /mnt/other", "0"},
+		{"a sandbox with a copy of a bind mount", "mount --bind /mnt/data /mnt/other; unshare -m --propagation slave" + ready, "the mount on /mnt/other", "1"},
 		{"a lazy unmount", "env -C /mnt/data" + ready + "umount -l /mnt/data", "used by sleep (process", "0"},
 	} {
 		wants(t, "start before "+c.name, act(t, "start", 0, "fs", plain...), "")

@@ -120,7 +120,7 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 			return fmt.Errorf("%w: %w", err, cluster.ErrUnstarted)
 		}
 	}
-	return h.runner.Resume(ctx, p)
+	return classify(ctx, p, h.runner.Resume(ctx, p))
 }
 
 // Stop stops the started resources of a group, using the agents and attributes that they were started with.

@@ -49,8 +49,10 @@ func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cl
 		}
 		check := g.check
 		h.yield(g, check, false)
-		if err := h.reconfigure(ctx, g, next, name); err != nil {
-			return unwell(name, fmt.Errorf("cannot apply the new configuration: %w", err)), nil
+		if err := h.reconfigure(cluster.WithOrders(ctx, cluster.Orders{Requested: true}), g, next, name); err != nil {
+			health := unwell(name, fmt.Errorf("cannot apply the new configuration: %w", err))
+			health.ByUpdate = true
+			return health, nil
 		}
 		h.yield(g, check, true)
 	}

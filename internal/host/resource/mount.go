@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"fangnetz/internal/model/cluster"
 )
 
 // diskTypes are the file system types that the fs agent accepts. checkedTypes are those on which it runs
@@ -274,24 +276,45 @@ func (t *task) inUse(v volume) error {
 	return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use!", v.device, v.point)
 }
 
-// attach mounts a volume. It runs fsck first if the file system type or force_fsck requires that.
+// attach mounts a volume.
 func (t *task) attach(v volume) error {
-	if t.call.Type == "fs" {
-		number, _ := t.numberOf(v.device) // mount reports a missing device
-		at, used, err := t.find("TARGET", "--source", v.device)
-		switch {
-		case err != nil:
-			return err
-		case used:
-			return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use! It is mounted on %s", v.device, v.point, at)
-		case t.claimed(number, v.device):
-			return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use! It is used by %s", v.device, v.point, holdersOf(number))
-		case slices.Contains(checkedTypes, v.fstype) || t.on("force_fsck"):
-			if err := t.repair(v); err != nil {
-				return err
-			}
-		}
+	if t.call.Type != "fs" && t.call.Type != "clusterfs" {
+		return t.mountVolume(v)
 	}
+	number, _ := t.numberOf(v.device) // mount reports a missing device
+	if err := t.checkIdentity(number); err != nil {
+		return err
+	}
+	err := t.prepare(v, number)
+	if err == nil {
+		err = t.mountVolume(v)
+	}
+	if err != nil && number == "" && strings.HasPrefix(v.device, "/dev/") {
+		return lacking(err)
+	}
+	return err
+}
+
+// prepare checks that the device of an <fs> is free, and runs fsck if its type or force_fsck requires that.
+func (t *task) prepare(v volume, number string) error {
+	if t.call.Type != "fs" {
+		return nil
+	}
+	at, used, err := t.find("TARGET", "--source", v.device)
+	switch {
+	case err != nil:
+		return err
+	case used:
+		return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use! It is mounted on %s", v.device, v.point, at)
+	case t.claimed(number, v.device):
+		return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use! It is used by %s", v.device, v.point, holdersOf(number))
+	case slices.Contains(checkedTypes, v.fstype) || t.on("force_fsck"):
+		return t.repair(v)
+	}
+	return nil
+}
+
+func (t *task) mountVolume(v volume) error {
 	if _, err := t.run("mkdir", "--parents", "--", v.point); err != nil {
 		return err
 	}
@@ -329,13 +352,14 @@ func (t *task) repair(v volume) error {
 
 // fence resets this host if the stop of a resource with self_fence has failed for any reason, and the
 // volume is still in use. It does not reset the host in these cases:
-//   - The stop was canceled.
+//   - The stop was canceled, or an administrator has requested it.
 //   - It is an initial stop (Call.First), before which the cluster has started nothing here.
 //   - The stop exceeded a shortened timeout (Call.Hard). inquorate_timeout handles a node without quorum.
 func (t *task) fence(failed error) {
 	cause := context.Cause(t.ctx)
 	cutShort := cause != nil && (t.call.Hard || !errors.Is(cause, errLimit))
-	if t.Reset != nil && !t.call.First && t.on("self_fence") && !cutShort && t.holdsStorage() {
+	spared := t.call.First || cutShort || cluster.OrdersOf(t.ctx).Requested
+	if t.Reset != nil && t.on("self_fence") && !spared && t.holdsStorage() {
 		t.Reset(failed.Error())
 	}
 }

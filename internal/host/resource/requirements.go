@@ -13,6 +13,8 @@ import (
 	"fangnetz/internal/host/lvm"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/blockdev"
+	"fangnetz/internal/sys/mounts"
 )
 
 // Requirements examines what a service needs of this node, without starting anything. It can hang on a disk.
@@ -30,7 +32,7 @@ func (h *Host) Requirements(ctx context.Context, text string, svc conf.Service) 
 		r.Missing = append(r.Missing, m.Problem)
 	}
 	w := &requirementWalk{Requirements: &r, tree: read.tree, devices: svc.Depend == "", network: svc.Depend == ""}
-	r.Complete = true
+	r.Complete, w.identifiable = true, w.devices
 	for _, p := range inStartOrder(group.Ordered(Up)) {
 		w.add(&task{ctx: ctx, call: p.call(Action{Name: "start"})}, p)
 	}
@@ -42,12 +44,17 @@ type requirementWalk struct {
 	*cluster.Requirements
 	tree             *Tree
 	devices, network bool // no resource so far can have provided these
+	identifiable     bool // like devices, but a volume group does not count, because its volumes keep their identities
 	mounted          bool
 }
 
 func (w *requirementWalk) add(t *task, p *TreeNode) {
 	typ, why := p.Resource.Type, ""
-	switch disk := typ.Name == "fs" || typ.Name == "clusterfs"; {
+	disk := typ.Name == "fs" || typ.Name == "clusterfs"
+	if path := devicePath(t.device()); disk && w.identifiable && strings.HasPrefix(path, "/dev/") {
+		w.Disks = append(w.Disks, t.hostMounts(path))
+	}
+	switch {
 	case typ.Name == "ip" && w.network:
 		why = w.address(t)
 	case disk && w.devices && strings.HasPrefix(t.device(), "/dev/"):
@@ -62,9 +69,22 @@ func (w *requirementWalk) add(t *task, p *TreeNode) {
 		w.Obstacles = append(w.Obstacles, p.Resource.FullName()+": "+why)
 	}
 	if typ.Name != "ip" && !typ.mounts() && !strings.HasPrefix(typ.Name, "nfs") {
+		w.identifiable = w.identifiable && typ.Name == "lvm"
 		w.devices, w.network = false, w.network && (typ.Name == "lvm" || typ.Name == "drbd")
 	}
 	w.mounted = w.mounted || typ.mounts()
+}
+
+// hostMounts returns where the host has mounted the resource's device, whose path is in /dev.
+func (t *task) hostMounts(path string) cluster.ServiceDevice {
+	d, number := cluster.ServiceDevice{Path: path}, blockdev.Number(path)
+	table, _ := mounts.Active("")
+	table = slices.DeleteFunc(table, func(m mounts.Mount) bool { return deviceOf(m) != number })
+	d.Mounted = slices.ContainsFunc(table, func(m mounts.Mount) bool { return m.Point == filepath.Clean(t.attr("mountpoint")) })
+	if elsewhere := len(table) > 0 && !d.Mounted; elsewhere && t.call.Type == "fs" && !slices.Contains(clusterTypes, table[0].Type) {
+		d.MountedOn, d.ReadOnly = table[0].Point, !slices.ContainsFunc(table, func(m mounts.Mount) bool { return !m.Has("ro") })
+	}
+	return d
 }
 
 // address leaves the state of the link to the probe of the uplink, which notices a repair sooner.

@@ -419,14 +419,15 @@ func TestSelfFence(t *testing.T) {
 		return
 	}
 	for _, c := range []struct {
-		name                              string
-		mounted, hangs, hard, first, want bool
+		name                                         string
+		mounted, hangs, hard, first, requested, want bool
 	}{
-		{"umount hangs", true, false, false, false, true},
-		{"umount hangs, and the quorum is lost", true, false, true, false, false},
-		{"umount hangs, and nothing was started here", true, false, false, true, false},
-		{"an earlier check hangs", true, true, false, false, true},
-		{"an earlier start hangs", false, true, false, false, false},
+		{"umount hangs", true, false, false, false, false, true},
+		{"umount hangs, and the quorum is lost", true, false, true, false, false, false},
+		{"umount hangs, and nothing was started here", true, false, false, true, false, false},
+		{"umount hangs in a requested stop", true, false, false, false, true, false},
+		{"an earlier check hangs", true, true, false, false, false, true},
+		{"an earlier start hangs", false, true, false, false, false, false},
 	} {
 		dir, reset := t.TempDir(), ""
 		g := Program{StateDir: t.TempDir(), Reset: func(why string) { reset = why }}
@@ -442,7 +443,7 @@ func TestSelfFence(t *testing.T) {
 			shell(t, `mkdir "$1"`, g.note(call.Resource))
 		}
 		call.Action, call.Limit, call.Hard, call.First = "stop", time.Second, c.hard, c.first
-		if err := g.Run(t.Context(), call); err == nil || (reset != "") != c.want {
+		if err := g.Run(cluster.WithOrders(t.Context(), cluster.Orders{Requested: c.requested}), call); err == nil || (reset != "") != c.want {
 			t.Errorf("%s: %v; reset: %q", c.name, err, reset)
 		}
 		shell(t, `! mountpoint -q "$1" || /bin/umount "$1"`, dir)

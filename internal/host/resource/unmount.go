@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -25,10 +25,12 @@ type unmounting struct {
 	forced    bool
 	output    string // of the latest umount
 	signalled map[int]syscall.Signal
+	// hostPoints are the other places at which the host had mounted the volume.
+	hostPoints []string
 }
 
-// detach unmounts a volume, and waits until the kernel has released it. With force_unmount, and in a shutdown of
-// the host, it ends the users of the volume. force_unmount also unmounts the file systems below it.
+// detach unmounts a volume, and waits until the kernel has released it. With force_unmount, in a shutdown of
+// the host and before a reset, it ends the users of the volume. force_unmount also unmounts the file systems below it.
 func (t *task) detach(v volume) error {
 	u := &unmounting{task: t, volume: v, forced: t.on("force_unmount"), signalled: map[int]syscall.Signal{}}
 	killAt := time.Now().Add(termTime)
@@ -52,7 +54,7 @@ func (t *task) detach(v volume) error {
 			signal, kills = syscall.SIGKILL, kills+1
 		}
 		if attempt == 0 && !u.forced && !t.call.First {
-			u.forced = t.hostShutsDown()
+			u.forced = cluster.OrdersOf(t.ctx).EndsUsers || t.hostShutsDown()
 		}
 		if newPhase := attempt == 0 || kills == 1; newPhase && u.forced && t.on("nfsrestart") {
 			_, _ = t.run("systemctl", "try-restart", "nfs-server.service") // it keeps files open after their export is removed
@@ -134,9 +136,13 @@ func (u *unmounting) free(held string, signal syscall.Signal) error {
 	default:
 		mounts, _ := u.below(u.point) // the next attempt shows whether this has worked
 		pids = users(mounts)
+		if len(mounts) > 1 { // a guest on a nested mount does not use the service's files
+			own := users(mounts[:1])
+			pids = slices.DeleteFunc(pids, func(pid int) bool { return !slices.Contains(own, pid) && isGuest(pid) })
+		}
 	}
 	if !u.on("force_unmount") { // a guest may still be migrating
-		pids = slices.DeleteFunc(pids, func(pid int) bool { return strings.HasPrefix(commandOf(pid), "qemu") })
+		pids = slices.DeleteFunc(pids, isGuest)
 	}
 	for _, pid := range pids {
 		if u.signalled[pid] != signal {

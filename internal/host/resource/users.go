@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/sys/mounts"
 )
 
@@ -89,6 +90,12 @@ func namespaces() map[string][]int {
 func commandOf(pid int) string {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 	return strings.TrimSpace(string(name))
+}
+
+// isGuest reports whether a process is a QEMU. It does not read the command line, which can hang with the storage.
+func isGuest(pid int) bool {
+	_, isQEMU := qemuproc.Scan("/").Identify(pid, nil)
+	return isQEMU
 }
 
 // argumentsOf returns the command line of a process. An empty string follows the last argument.

@@ -104,6 +104,16 @@ type NodeHealth struct {
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
 func IsTree(service string) bool { return strings.HasPrefix(service, "service:") }
 
+// Protocol14 returns the part of the report that release 0.7 knows.
+func (h NodeHealth) Protocol14() NodeHealth {
+	h.Services = maps.Clone(h.Services)
+	for name, facts := range h.Services {
+		facts.Disks = nil
+		h.Services[name] = facts
+	}
+	return h
+}
+
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
 func DifferentCPUs(a, b string) bool { return a != b && a != "" && b != "" }
 
@@ -116,7 +126,7 @@ func CPUWarning(from, to string) string {
 func (h NodeHealth) Equal(other NodeHealth) bool {
 	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
 	sameDisks := slices.Equal(h.Locked, other.Locked) && slices.Equal(h.Degraded, other.Degraded) && maps.EqualFunc(h.Rivals, other.Rivals, slices.Equal)
-	return sameCPU && sameDisks && h.Hooks == other.Hooks && maps.Equal(h.Services, other.Services) && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
+	return sameCPU && sameDisks && h.Hooks == other.Hooks && maps.EqualFunc(h.Services, other.Services, ServiceFacts.Equal) && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
 		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
 	})
 }

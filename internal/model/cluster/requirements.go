@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 // Requirements is what a <service> needs of one node.
 type Requirements struct {
 	ServiceFacts
@@ -16,4 +18,53 @@ type ServiceFacts struct {
 	Accounts string `json:",omitempty"`
 	// Complete is set if the check covers all resources. Only a start tests a script or a server.
 	Complete bool `json:",omitempty"`
+	// Disks lists the block devices of the service's file systems, except those that a script may provide.
+	Disks []ServiceDevice `json:",omitempty" since:"15"`
+}
+
+// Equal reports whether two nodes have reported the same.
+func (f ServiceFacts) Equal(other ServiceFacts) bool {
+	return f.Accounts == other.Accounts && f.Complete == other.Complete && slices.Equal(f.Disks, other.Disks)
+}
+
+// Device returns the identity that the node has found under a path, or "".
+func (f ServiceFacts) Device(path string) string {
+	for _, d := range f.Disks {
+		if d.Path == path {
+			return d.ID
+		}
+	}
+	return ""
+}
+
+// ServiceDevice is what the name of a file system's device means on one node.
+type ServiceDevice struct {
+	Path string
+	ID   string `json:",omitempty"` // a blockdev.ID; empty if the device is missing or has no identity
+	// Mounted is set if this device is on the resource's mount point.
+	Mounted bool `json:",omitempty"`
+	// MountedOn is where the host has mounted the file system instead, and ReadOnly whether all such mounts are read-only.
+	MountedOn string `json:",omitempty"`
+	ReadOnly  bool   `json:",omitempty"`
+	// Local is set if no other node can have this device.
+	Local bool `json:",omitempty"`
+}
+
+// DifferentDevices reports whether two identities are known to belong to different devices.
+func DifferentDevices(a, b string) bool { return a != b && a != "" && b != "" }
+
+// OtherDevice describes a name that does not lead to the device with a service's data.
+func OtherDevice(path, found, wanted string) string {
+	return path + " is another device (" + found + ") than the service's (" + wanted + "); use a name in /dev/disk/by-id"
+}
+
+// DeviceUse describes something outside the cluster's control that uses the device of an <fs> on a node.
+type DeviceUse struct {
+	Path string
+	ID   string `json:",omitempty"`
+	By   string // completes "the device is", as in "mounted on /mnt"
+	// Passive is set if the use need not write: a read-only mount, or a process that has opened the device.
+	Passive bool `json:",omitempty"`
+	// InPlace is set if the only use is a mount on the resource's own mount point, which a start on that node adopts.
+	InPlace bool `json:",omitempty"`
 }

@@ -169,6 +169,8 @@ type Service struct {
 	AwaitsCapacity bool `json:"awaits_room,omitempty"`
 	// Retrying is set while the cluster repeats the start of a service that is down.
 	Retrying bool `json:"retrying,omitempty"`
+	// FaultFencing is set while fault_fencing is about to fence the service's node because of it.
+	FaultFencing *FaultFencing `json:"fault_fencing,omitempty"`
 	// Size is the memory and CPU count of the VM, or the total of all VMs inside the service.
 	Size Size `json:"size,omitzero"`
 	// PendingMove is set while the service waits to leave its node, or to return to the node that it had to leave.
@@ -187,6 +189,15 @@ type Service struct {
 	Agent AgentState `json:"agent,omitempty"`
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`
+}
+
+// FaultFencing announces that a node will be fenced, because it can neither run nor stop a service.
+type FaultFencing struct {
+	Node NodeID `json:"node_id"`
+	// At is the earliest time, in seconds since the epoch. It is 0 once the node's other services are leaving.
+	At int64 `json:"at,omitempty"`
+	// Command prevents the fencing.
+	Command string `json:"command"`
 }
 
 // WaitText describes Service.WaitsFor.

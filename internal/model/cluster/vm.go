@@ -38,6 +38,8 @@ type Health struct {
 	ProgramFailed bool
 	// ByGuest is set if OK is false because the guest has powered itself off.
 	ByGuest bool
+	// ByUpdate is set if OK is false because a new cluster.conf could not be applied to a <service>.
+	ByUpdate bool
 	// Failure identifies the failed resource if OK is false or the service has just become Partial. If it
 	// is nil, Detail describes the failure.
 	Failure *ResourceFailure

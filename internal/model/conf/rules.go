@@ -179,9 +179,9 @@ var rmRules = []Rule{
 			{"fault_timeout", Number, "s", "0", "Time after which a VM is moved off a node that is unfit for it, counted while another node is fit. " +
 				"After a network fault the VM is live-migrated. After storage errors that reach the guest, it is destroyed and restarted on the other node. " +
 				"A guest that its watchdog paused, or that heartbeat found hung, is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times. " +
-				"Any value but 0 also makes the cluster retry a service that no node could start.", Extension},
+				"Any value but 0 also makes the cluster retry a service whose start has lacked a device or a link.", Extension},
 			{"fault_fencing", Flag, "", "0", "Extends fault_timeout to disk requests that hang, to a QEMU that cannot be destroyed and to a service that cannot be stopped. The node's healthy VMs are migrated, " +
-				"and then the node is fenced. Nodes are fenced one at a time, and never at the cost of quorum or of a guest that has nowhere to go.", Extension},
+				"and then the node is fenced. Nodes are fenced one at a time, and never at the cost of quorum or of a guest that has nowhere to go. A stop that an administrator has requested never leads to fencing.", Extension},
 			{"start_guard", Flag, "", "0", "Install a libvirt hook on each node that refuses to start a managed VM where the cluster does not allow it.", Extension},
 			{"busy_timeout", Number, "s", "3600", "Time for which a drain or a shutdown waits for a VM that has a libvirt job, frozen file systems or a hold.", Extension},
 			{"guest_shutdown", "restart|disable", "", "restart", "What happens to a VM whose guest powers itself off. With restart, its recovery policy applies. With disable, it stays off until you run clusvcadm -e.", Extension},

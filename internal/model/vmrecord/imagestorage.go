@@ -44,6 +44,17 @@ type StorageMap map[string]ImageStorage
 // Guarded reports whether a local file in the place of an image would be an old copy.
 func (ps StorageMap) Guarded(image string) bool { return ps[image].spansNodes() }
 
+// Devices returns the identities that a start compares, by image.
+func (ps StorageMap) Devices() map[string]string {
+	known := map[string]string{}
+	for image, p := range ps {
+		if p.spansNodes() && p.Device != "" {
+			known[image] = string(p.Device)
+		}
+	}
+	return known
+}
+
 // OldCopy is the error for a local file in the place of a shared or replicated image.
 type OldCopy struct {
 	Image    string

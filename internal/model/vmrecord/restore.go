@@ -1,6 +1,7 @@
 package vmrecord
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,12 +10,15 @@ import (
 
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // Forget selects what a restore does not take over from the newest record.
 type Forget struct {
 	Disks   bool // the images that the VM last ran on
 	Storage bool // the kind of storage that holds each image, and its device's identity
+	// Replaced has the identities that take the place of recorded ones, by image.
+	Replaced map[string]blockdev.ID
 }
 
 // Restore reads the stored copy `id` of a VM's record, and returns it encoded, to be proposed as the newest
@@ -27,7 +31,11 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 	}
 	newest := k.newest(svc)
 	if c.Storage = nil; !forget.Storage {
-		c.Storage = newest.Storage
+		c.Storage = maps.Clone(newest.Storage)
+	}
+	for image, place := range c.Storage {
+		place.Device = cmp.Or(forget.Replaced[image], place.Device)
+		c.Storage[image] = place
 	}
 	if c.Disks, c.File = nil, (FileState{}); !forget.Disks {
 		c.Disks, c.File = newest.Disks, newest.File

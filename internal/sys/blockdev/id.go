@@ -2,6 +2,7 @@ package blockdev
 
 import (
 	"cmp"
+	"path/filepath"
 	"regexp"
 	"strings"
 )
@@ -31,6 +32,17 @@ func (id ID) with(suffix string) ID {
 		return ""
 	}
 	return id + ID(suffix)
+}
+
+// Find returns a device of this host that has the identity, or "".
+func (id ID) Find(root string) Device {
+	links, _ := filepath.Glob(root + "/sys/class/block/*")
+	for _, link := range links {
+		if d := At(link); id != "" && d.ID() == id {
+			return d
+		}
+	}
+	return ""
 }
 
 // VolumeID returns the identity of a logical volume from the concatenated UUIDs of its group and itself.

@@ -22,7 +22,16 @@ func TestMoveDiskTargets(t *testing.T) {
 		shell(t, p.host2, "sed '"+asCopy+withoutUUID+onSpare+"' /root/web.xml | virsh define /dev/stdin")
 		wantFailure(t, p.host1, move+spare, "is a disk of the VM copy")
 		wantFailure(t, p.host1, "ccs --setwitness "+spare, "is a disk of the VM copy")
-		wantFailure(t, p.host2, "virsh undefine copy && head -c 64k /dev/urandom >"+spare+" && "+move+spare, "possibly encrypted")
+		// The advice to erase the device must not hide its user on the other host.
+		shell(t, p.host1, "mkfs.ext4 -q "+spare)
+		for _, command := range []string{move + spare, "ccs --setwitness " + spare} {
+			wantFailure(t, p.host1, command, "is a disk of the VM copy")
+		}
+		image := sharePath(p.share.name) + "/db.img"
+		shell(t, p.host2, "virsh attach-disk copy "+image+" vdb --config")
+		wantFailure(t, p.host1, move+image, "is a disk of the VM copy")
+		wantFailure(t, p.host2, "virsh undefine copy && mount "+spare+" /mnt && "+move+spare, "is mounted")
+		wantFailure(t, p.host2, "umount /mnt && "+erase+" && head -c 64k /dev/urandom >"+spare+" && "+move+spare, "possibly encrypted")
 		wantFailure(t, p.host1, erase+" && echo y | mkqdisk -l other -c "+spare+" && "+move+spare, "a quorum disk")
 		shell(t, p.host1, erase+" && ccs --setwitness "+spare)
 		p.awaitWhole(t)

@@ -142,7 +142,9 @@ func TestStorageResources(t *testing.T) {
 	r.wantLocks(t, "ext", "- ex")
 	r.wantLocks(t, "web", "sh sh")
 
-	r.sh(t, r.host2, "rm /etc/rc.local; sync; exec 3</dev/vg/raw; (clusvcadm -r app; sleep 600) >/dev/null 2>&1 &")
+	// self_fence follows the failed stop of a recovery, but not a requested one.
+	r.sh(t, r.host2, "exec 3</dev/vg/raw; if clusvcadm -r app; then exit 1; fi; exec 3<&-; clusvcadm -d app; clusvcadm -e app")
+	r.sh(t, r.host2, "rm /etc/rc.local; sync; exec 3</dev/vg/raw; (umount /ext; sleep 600) >/dev/null 2>&1 &")
 	r.until(t, "host2 resets itself and is fenced", func() bool { return !r.host2.On() })
 	r.await(t, r.host1, "grep kept /ext/file")
 }

@@ -89,7 +89,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	case a.Hard:
 		ok = s.excluded(p, h.ID) || !p.core.Manager().Quorate // by fewer votes than the ring has
 	case job == "recover":
-		ok = false // its status check cannot have failed
+		ok = !m.Health.OK // its status check has failed
 	case job == "leave":
 		ok = s.left || p.core.Manager().Nodes[h.ID].PendingEviction != nil
 	case job == "stop", job == "disable":

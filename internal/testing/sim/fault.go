@@ -82,6 +82,12 @@ func (s *Sim) playService(o order) {
 		for _, h := range s.hosts {
 			h.vanish(o.svc, "crashed")
 		}
+	case "unhealthy": // the status check fails, and the resources remain started
+		for _, h := range s.hosts {
+			if r := h.Runs[o.svc]; r != nil {
+				r.Health = cluster.Health{Detail: "the application has failed"}
+			}
+		}
 	case "snapshot":
 		for _, h := range s.hosts {
 			if h.Runs[o.svc] != nil {

@@ -43,7 +43,11 @@ var generators = []scheduleGenerator{
 	{name: "splits", schedule: NewSplits, share: 1, reaches: []*regexp.Regexp{regexp.MustCompile(`must win the split`)}},
 	{name: "absences", schedule: NewAbsences, share: 2},
 	{name: "services", schedule: NewServices, share: 3},
-	{name: "trees", schedule: NewTrees, share: 3},
+	{name: "trees", schedule: NewTrees, share: 3, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`the LUN does not exist`),
+		regexp.MustCompile(`is mounted on /mnt`),
+		regexp.MustCompile(`fault_fencing will reset`),
+	}},
 	{name: "faults", schedule: NewFaults, share: 6},
 	{name: "probes", schedule: NewProbes, share: 3, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`impaired .*its disk requests fail`),

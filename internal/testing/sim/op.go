@@ -54,6 +54,7 @@ func (p *process) begin(t *local.Task) {
 		d = between(h.rng, 100, 3000)
 	case rgmanager.Stop:
 		s.stopBegun(p, a)
+		s.noteRequestedStop(p, a)
 		s.checkUndisturbed(h, a.Service)
 		o.mayBlock = p.mustStop(a.Service)
 		d = between(h.rng, 10, 200)

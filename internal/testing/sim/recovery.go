@@ -101,13 +101,26 @@ func (s *Sim) checkRemedy(h *host, name string) {
 	}
 }
 
-// checkEviction is I16 for fault_fencing: the VMs that worked have left the victim.
+// noteRequestedStop records whether a stop belongs to a request. Release 0.7 fences after such a stop, and so does a
+// cluster that it has joined in the meantime.
+func (s *Sim) noteRequestedStop(p *process, a rgmanager.Stop) {
+	svc := p.core.Manager().Services[a.Service]
+	hasOlder := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.release == releases["older"] })
+	s.stopRequested[a.Service] = svc != nil && svc.Job != nil && svc.Job.Request != nil && !hasOlder
+}
+
+// checkEviction is I16 and I31 for fault_fencing: the VMs that worked have left the victim, and no request has caused
+// the eviction.
 func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 	victim := s.host(a.Victim)
 	if p.core.Manager().Nodes[a.Victim] == nil || p.core.Manager().Nodes[a.Victim].PendingEviction == nil || s.exempt(i16Eviction, subject{}) {
 		return
 	}
 	s.trace(p.h.ID, "evicts node %d for a fault", a.Victim)
+	m := p.core.Manager()
+	if name := m.Nodes[a.Victim].PendingEviction.For; s.stopRequested[name] && m.Services[name].State == cluster.Failed {
+		s.fail("I31", "node %d is evicted after a requested stop of %s", a.Victim, name)
+	}
 	for _, name := range victim.Names() {
 		switch {
 		case !isVM(name) || p.core.Conf().Service(name) == nil || s.exempt(i16EvictedVM, subject{service: name}):

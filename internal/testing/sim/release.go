@@ -19,6 +19,9 @@ var releases = map[string]replica.Versions{
 // upgrade brings a release to a host, and starts its cmand again.
 func (h *host) upgrade(to string) {
 	h.release = releases[to]
+	if to == "older" {
+		clear(h.s.stopRequested)
+	}
 	h.kill()
 	h.spawn()
 }

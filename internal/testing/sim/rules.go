@@ -21,7 +21,9 @@ type rules struct {
 	bereft  map[string]int64 // services that run without what they depend on: since when
 	idle    map[string]int64 // services that could run and do not: since when
 	down    map[string]int64 // likewise after the last fault, and paused VMs
-	failing map[string]bool  // services whose last start failed
+	failing map[string]bool  // services whose last start failed, or has found their file system mounted
+	// stopRequested marks the services whose latest stop belongs to an administrator's request.
+	stopRequested map[string]bool
 }
 
 // stand is where a service is, and since when.
@@ -37,7 +39,7 @@ const (
 
 func newRules() rules {
 	return rules{stands: map[string]stand{}, ran: map[string]int64{}, home: map[string]cluster.NodeID{}, drained: map[cluster.NodeID]int64{}, bereft: map[string]int64{},
-		idle: map[string]int64{}, down: map[string]int64{}, failing: map[string]bool{}}
+		idle: map[string]int64{}, down: map[string]int64{}, failing: map[string]bool{}, stopRequested: map[string]bool{}}
 }
 
 // saw takes in how a service stands.

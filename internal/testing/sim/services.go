@@ -28,10 +28,19 @@ func NewTrees(seed uint64) *Schedule {
 	p.settings.agents, p.settings.file = "a", strings.Replace(p.settings.file, `<vm name="a"`, `<service name="a"`, 1)
 	onlyForVMs := strings.Fields("move-disk hold job pause resume guest virsh-start poweroff reset force-off snapshot")
 	p.Commands = slices.DeleteFunc(p.Commands, func(c Command) bool { return slices.Contains(onlyForVMs, c.Verb) })
-	if seed%3 == 0 { // so that fault_fencing meets the other faults
+	r := rand.New(rand.NewPCG(seed, 0))
+	switch seed % 3 {
+	case 0: // so that fault_fencing meets the other faults
 		p.add(9000, "fails stop vm:a node1 node2 cleanly")
-		p.add(20_000, "relocate vm:a")
+		p.add(20_000, pick(r, "unhealthy", "unhealthy", "relocate")+" vm:a")
 		p.add(130_000, "heal")
+	case 1: // and so that the retries do
+		for range 3 {
+			fault, at := pick(r, "lun", "lun", "sole-use")+" "+pick(r, "node1", "node2", "node1 node2")+" vm:a", between(r, 9000, 40_000)
+			p.add(at, "break "+fault)
+			p.add(at+between(r, 1000, 90_000), "repair "+fault)
+		}
+		p.add(between(r, 20_000, 45_000), pick(r, "crash", "restart")+" vm:a")
 	}
 	return p
 }

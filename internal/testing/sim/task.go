@@ -107,6 +107,7 @@ func (s *Sim) taskPerformed(o *op, end rgmanager.Event) {
 		}
 	case rgmanager.Find:
 		for i, q := range a.Services {
+			s.failing[q.Service] = s.failing[q.Service] || len(f.Services[i].DeviceUses) > 0
 			if f.Services[i].Error != "" {
 				s.disturbService(failedStop, q.Service)
 			}

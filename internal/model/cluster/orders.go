@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+)
+
+// Orders is what the cluster tells the resource agents about the start or stop of a <service>. It passes through the
+// resource tree in the context, because the calls of a stop were stored at the start.
+type Orders struct {
+	// Devices has the identity that each device must have before it is mounted, by path.
+	Devices map[string]string
+	// Requested is set if an administrator has asked for the stop, which then resets no node.
+	Requested bool
+	// EndsUsers is set if the node is reset unless the stop succeeds. The stop may then end the users of a mount.
+	EndsUsers bool
+}
+
+type ordersKey struct{}
+
+// WithOrders returns a context that carries orders.
+func WithOrders(ctx context.Context, o Orders) context.Context {
+	return context.WithValue(ctx, ordersKey{}, o)
+}
+
+// OrdersOf returns the orders of a context, or none.
+func OrdersOf(ctx context.Context) Orders {
+	o, _ := ctx.Value(ordersKey{}).(Orders)
+	return o
+}
+
+// ErrLacking matches the error of a start that has lacked a device or a link, and can therefore succeed later without
+// a repair of the service.
+var ErrLacking = errors.New("a device or a link is missing")
