@@ -3,7 +3,6 @@ package lab
 import (
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -78,19 +77,18 @@ func TestReplacedVolume(t *testing.T) {
 // TestReplacedServiceVolume is TestReplacedVolume for a <service>.
 func TestReplacedServiceVolume(t *testing.T) {
 	prereq.Long(t)
-	p := newServicePair(t, "", "")
+	// The former LUN needs a name of its own, because a lab sees the loop devices of all labs on the machine.
+	hosts := newToolPair(t, 2)
+	former := newScratchLUN(t, hosts, "former", hosts.luns["spare"])
+	p := servicePairOn(t, hosts, "former", "", "")
 	shell(t, p.host1, "clusvcadm --dry-run -r app && clusvcadm -d app")
-	newScratchLUN(t, p.toolPair, "clone", p.luns["spare"])
+	newScratchLUN(t, p.toolPair, "clone", &Volume{file: former.file})
 	for _, h := range p.Hosts {
 		assignName(t, h, "clone")
 	}
 	wantFailure(t, p.host1, typed("clusvcadm -e app"), "mpathc is another device")
 	shell(t, p.host1, "clusvcadm -d app")
-	for _, h := range p.Hosts { // the old LUN goes away
-		i := slices.IndexFunc(h.volumes, func(a attached) bool { return a.Name == "spare" })
-		must(t, exec.Command("losetup", "-d", h.volumes[i].device).Run())
-		h.volumes = slices.Delete(h.volumes, i, i+1)
-	}
+	former.remove(t)
 	shell(t, p.host1, "clusvcadm --dry-run -e app && clusvcadm -e app && clusvcadm -r app")
 	p.awaitApp(t, p.host2)
 	wantOutput(t, p.host2, "clustat --history app; clusvcadm -d app", "replace-disk", "clone.img")

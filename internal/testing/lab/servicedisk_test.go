@@ -24,9 +24,14 @@ esac
 // newServicePair starts app on host1. `fs` has further attributes of its file system, and `others` further services,
 // in which HOST1 stands for the name of that node.
 func newServicePair(t *testing.T, fs, others string) *servicePair {
-	p := &servicePair{newToolPair(t, 2)}
+	return servicePairOn(t, newToolPair(t, 2), "spare", fs, others)
+}
+
+// servicePairOn is newServicePair with the file system on the given LUN.
+func servicePairOn(t *testing.T, hosts *toolPair, lun, fs, others string) *servicePair {
+	p := &servicePair{hosts}
 	for _, h := range p.Hosts {
-		assignName(t, h, "spare")
+		assignName(t, h, lun)
 		must(t, h.WriteFile("/root/app", appScript, 0o755))
 	}
 	run(t, p.host1, "mkfs.ext4", "-q", friendlyName)
