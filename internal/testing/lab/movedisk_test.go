@@ -129,10 +129,11 @@ func TestMoveDisk(t *testing.T) {
 }
 
 func (p *movingPair) refuseTargets(t *testing.T) {
-	shell(t, p.host1, "mkfs.ext4 -q "+lunPath("spare"))
+	shell(t, p.host1, "mkfs.ext4 -q "+lunPath("spare")+" && echo old >"+p.witness+".img")
 	for arguments, cause := range map[string]string{
 		"--to " + lunPath("db"): "is a disk of the VM db", "--to " + lunPath("web"): "is a disk of the VM web", "--to " + lunPath("spare"): "contains data (ext4)",
-		"--to /dev/mapper/none": "does not exist", "--to /var/tmp/web.img": "mount the same shared storage", "--to " + p.witness: "already exists",
+		"--to /dev/mapper/none": "does not exist", "--to /var/tmp/web.img": "mount the same shared storage", "--to " + p.witness + ".img": "already exists",
+		"--to " + p.witness:     "is the cluster's witness",
 		"--to /nowhere/web.img": "cannot create a file in /nowhere", "--to web.img": "absolute path", "--disk vdz --to " + p.image(1): "--disk: hda",
 	} {
 		wantFailure(t, p.host2, "clusvcadm --move-disk web --dry-run "+arguments, cause)
