@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -61,11 +62,20 @@ func (g guest) numbers() []int {
 	var ns []int
 	for line := range strings.Lines(string(b)) {
 		var n int
-		if _, err := fmt.Sscanf(line, "count %d\r\n", &n); err == nil {
+		complete := strings.HasSuffix(line, "\n") // QEMU writes one byte at a time
+		if _, err := fmt.Sscanf(line, "count %d", &n); err == nil && complete {
 			ns = append(ns, n)
 		}
 	}
 	return ns
+}
+
+func TestHalfWrittenNumberIsNotCounted(t *testing.T) {
+	g := guest{serial: filepath.Join(t.TempDir(), "serial")}
+	write(t, g.serial, "count 122\r\ncount 123\r\ncount 12")
+	if got := g.numbers(); !slices.Equal(got, []int{122, 123}) {
+		t.Errorf("numbers() = %v", got)
+	}
 }
 
 // booted waits until the guest counts.
