@@ -83,7 +83,7 @@ func fencingHint(st cluster.Status) string {
 	case failures != "":
 		return waiting + failures + override
 	case waiting != "":
-		return waiting + "Fencing starts after post_join_delay. " + override
+		return waiting + override
 	}
 	return ""
 }

@@ -27,17 +27,19 @@ type Facts struct {
 	AtStartup  bool // it was absent when the quorum formed
 	Suspected  bool // it may be running the cluster
 	Untried    bool // its first delay is running
+	// WatchdogFirst is set if no other method that would work precedes fence_watchdog.
+	WatchdogFirst bool
 	Marks
 }
 
 func (f Facts) ridesOutages() bool       { return f.Conf.OutageTimeout > 0 }
 func (f Facts) failDelay() time.Duration { return f.Conf.FenceDaemon.PostFailDelay }
 
-// PortDelay returns the time within which a healthy node joins after an outage.
-func (f Facts) PortDelay() time.Duration { return timing.ReturnDelay(f.Conf.Timing()) }
+// portDelay returns the time within which a healthy node joins after an outage.
+func (f Facts) portDelay() time.Duration { return timing.ReturnDelay(f.Conf.Timing()) }
 
-// LongestOutage returns how long the members wait for a victim's fence devices to answer.
-func (f Facts) LongestOutage() time.Duration {
+// longestOutage returns how long the members wait for a victim's fence devices to answer.
+func (f Facts) longestOutage() time.Duration {
 	if f.SelfFence > 0 {
 		return f.Conf.OutageTimeout // fence_watchdog waits for the rest
 	}
@@ -46,21 +48,21 @@ func (f Facts) LongestOutage() time.Duration {
 
 // mayShareOutage reports whether the members may be as cut off as the victim.
 func (f Facts) mayShareOutage() bool {
-	recent := f.SeenToFail && f.SinceLoss < f.LongestOutage()
+	recent := f.SeenToFail && f.SinceLoss < f.longestOutage()
 	return f.ridesOutages() && recent && !f.Online && !f.Majority
 }
 
 // rejoinDelay returns the wait for a node that is not booting, if the network may just have returned.
 func (f Facts) rejoinDelay() time.Duration {
 	if f.ridesOutages() {
-		return max(f.failDelay(), f.PortDelay())
+		return max(f.failDelay(), f.portDelay())
 	}
 	return min(f.Conf.FenceDaemon.PostJoinDelay, max(f.failDelay(), linkSkew+2*f.Conf.Timing().Token))
 }
 
 // poweredDelay replaces rejoinDelay for a node whose fence device answers.
 func (f Facts) poweredDelay() time.Duration {
-	return max(f.failDelay(), min(f.Conf.FenceDaemon.PostJoinDelay, f.PortDelay()))
+	return max(f.failDelay(), min(f.Conf.FenceDaemon.PostJoinDelay, f.portDelay()))
 }
 
 // lossDelay returns the wait of a continuing quorum. As in fenced, a simultaneous join lengthens it.

@@ -47,7 +47,7 @@ func TestNext(t *testing.T) {
 		{"a retry is not delayed", OtherRejoined, Facts{Conf: patient}, Plan{}},
 		{"override_time", RoundFailed, Facts{Conf: setup, SeenToFail: true, Majority: true}, Plan{Step: FenceLater, After: 3 * s}},
 		{"a pair may be cut off itself", RoundFailed, Facts{Conf: pair, SeenToFail: true}, Plan{Step: AskLater, After: 3 * s, Marks: unreached}},
-		{"the outage may last", InquiryDue, Facts{Conf: pair, SeenToFail: true, SinceLoss: 209 * s, Marks: unreached}, Plan{}},
+		{"the outage may last", InquiryDue, Facts{Conf: pair, SeenToFail: true, SinceLoss: 209 * s, Marks: unreached}, Plan{Marks: unreached}},
 		{"the watchdog takes over", InquiryDue, Facts{Conf: pair, SeenToFail: true, SinceLoss: 180 * s, SelfFence: 200 * s, Marks: unreached}, Plan{Step: FenceLater, Marks: watchdogOnly}},
 		{"its corosync is back", InquiryDue, Facts{Conf: pair, SeenToFail: true, Online: true, Marks: unreached}, Plan{Step: FenceLater, After: 36 * s}},
 		{"an inquiry at startup", InquiryDue, Facts{Conf: pair, AtStartup: true}, Plan{}},
@@ -57,16 +57,42 @@ func TestNext(t *testing.T) {
 		{"the network is back", DeviceAnswers, Facts{Conf: pair, SeenToFail: true, Marks: unreached}, Plan{Step: FenceLater, After: 36 * s}},
 		{"a node with power gets longer", DeviceAnswers, Facts{Conf: patient, SeenToFail: true, Untried: true}, Plan{Step: FenceLater, After: 36 * s}},
 		{"the node is back", NodeAnswers, Facts{Conf: pair, SeenToFail: true, Marks: unreached}, Plan{Step: FenceLater, After: 36 * s}},
-		{"silence", NoAnswer, Facts{Conf: pair, SeenToFail: true, Marks: unreached}, Plan{}},
+		{"silence", NoAnswer, Facts{Conf: pair, SeenToFail: true, Marks: unreached}, Plan{Marks: unreached}},
 	} {
 		covered[c.trigger] = true
-		if got := Next(c.trigger, c.facts); got != c.want {
+		if got := c.facts.next(c.trigger); got != c.want {
 			t.Errorf("%s:\n got %+v\nwant %+v", c.name, got, c.want)
 		}
 	}
 	for trigger := range NoAnswer + 1 {
 		if !covered[trigger] {
 			t.Errorf("trigger %d has no case", trigger)
+		}
+	}
+}
+
+func TestWait(t *testing.T) {
+	patient, setup, pair := config(5*s, 300*s, 0), config(0, 300*s, 180*s), config(0, 300*s, 180*s)
+	pair.QuorumDisk = &conf.QuorumDisk{Witness: true}
+	for _, c := range []struct {
+		name    string
+		trigger Trigger
+		facts   Facts
+		want    Wait
+	}{
+		{"no delay", HoldsLocks, Facts{Conf: setup}, Wait{}},
+		{"a retry shows the failure instead", RoundFailed, Facts{Conf: patient}, Wait{}},
+		{"a suspected node may never be fenced", Absent, Facts{Conf: patient, AtStartup: true, Suspected: true}, Wait{}},
+		{"post_fail_delay", Lost, Facts{Conf: patient, SeenToFail: true}, Wait{Cause: MayRejoin, For: 5 * s}},
+		{"an answer can extend it", LostAtJoin, Facts{Conf: patient, SeenToFail: true}, Wait{Cause: MayRejoin, For: (16 + 36) * s}},
+		{"post_join_delay", Absent, Facts{Conf: setup, AtStartup: true, SelfFence: 200 * s}, Wait{Cause: MayBeBooting, For: 300 * s}},
+		{"the watchdog follows", Absent, Facts{Conf: pair, AtStartup: true, SelfFence: 200 * s}, Wait{MayBeRunning, 36 * s, 200 * s}},
+		{"the watchdog is the only method", Lost, Facts{Conf: patient, SelfFence: 40 * s, WatchdogFirst: true}, Wait{MayBeRunning, 5 * s, 40 * s}},
+		{"the device can answer last", LostAtStall, Facts{Conf: pair, SeenToFail: true, SelfFence: 200 * s}, Wait{Cause: Unanswered, AfterLoss: (180 + 10 + 36) * s}},
+	} {
+		got := Next(c.trigger, c.facts).Wait
+		if unworded := got.Cause != "" && got.Cause.Explain() == ""; got != c.want || unworded {
+			t.Errorf("%s: got %+v (%q), want %+v", c.name, got, got.Cause.Explain(), c.want)
 		}
 	}
 }

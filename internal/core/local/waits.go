@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -28,14 +27,9 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 		}
 	}
 	for i, f := range st.Fencing {
-		wait := m.FenceWait(f.Node)
-		v, known := c.victims[f.Node]
-		if wait.Timer != (rgmanager.Op{}) {
-			v.at = v.timerAt
-		}
-		if known && wait.Why != "" {
+		if v := c.victims[f.Node]; v.wait.Cause != "" && c.InStep() {
 			st.Fencing[i].Waiting = fmt.Sprintf("%s; the cluster waits at most until %s; if the node is off, fence_ack_manual %s ends the wait",
-				wait.Why, clockTime(v.at.Add(wait.For)), c.Conf().NodeName(f.Node))
+				v.wait.Cause.Explain(), clockTime(v.deadline()), c.Conf().NodeName(f.Node))
 		}
 	}
 }

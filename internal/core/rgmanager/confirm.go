@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"time"
 
+	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -14,6 +15,10 @@ func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	n := m.node(id)
 	v := &n.Victim
 	m.setNodeState(id, fenceClaimed)
+	m.endWait(id)
+	if v.Fabric && m.timerRuns(outliveTimer, id) {
+		m.beginWait(id, fencewait.Wait{Cause: fencewait.MayBeRunning, AfterLoss: m.outlive(id)})
+	}
 	if (v.Fabric || v.Watchdog) && n.Online {
 		m.do(Evict{On: v.By, Victim: id})
 	}

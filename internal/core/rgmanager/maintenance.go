@@ -173,6 +173,7 @@ func (m *Manager) leaveMaintenance() {
 // suspendFencing postpones the fencing of a node until maintenance mode ends.
 func (m *Manager) suspendFencing(id cluster.NodeID) {
 	m.setNodeState(id, awaitAck)
+	m.endWait(id)
 	m.node(id).Victim.Error, m.node(id).Victim.Unreached = reason.New(whyMaintenance), false
 	m.note(0, "warning", "not fencing %s: maintenance mode is on", m.nodeName(id))
 }

@@ -13,6 +13,7 @@ const (
 	featureNarrowRetry   = 15 // a <service> is retried only where its start has lacked a device or a link
 	featureDevices       = 15 // a <service> starts neither on another LUN nor while its file system is in use
 	featureRequestedStop = 15 // fault_fencing spares a node after a requested stop, is announced, and stops all <service>s first
+	featureStoredWait    = 15 // the state holds the cause and the deadline of a wait for fencing
 )
 
 // ComparesDevices reports whether all members support featureDevices.
@@ -40,7 +41,7 @@ func (m *Manager) dropProtocol15() {
 		}
 	}
 	for _, n := range m.allNodes {
-		n.Health.NodeHealth = n.Health.Protocol14()
+		n.Health.NodeHealth, n.Victim.Wait = n.Health.Protocol14(), FenceWait{}
 	}
 	for _, w := range m.Timers {
 		w.Due = 0

@@ -11,6 +11,7 @@ import (
 // and after a round of one member another one has its turn.
 func (s *Sim) fenceBegun(p *process, a rgmanager.Fence) {
 	s.checkSpared(s.host(a.Victim), "it is fenced")
+	s.endShownWaits(p, a)
 	last := s.fencer[a.Victim]
 	s.fencer[a.Victim] = round{p, a.On, a.Method, s.now}
 	others := slices.ContainsFunc(p.members, func(o member) bool { return o.id != a.On && p.core.Manager().Member(o.id).Incarnation != 0 })

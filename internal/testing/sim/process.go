@@ -50,6 +50,7 @@ type process struct {
 	evictionPendingSince map[cluster.NodeID]int64 // since when, by its manager
 	locked               bool                     // by an administrator, as it knew last
 	shown                map[string]string
+	shownWaits           map[cluster.NodeID]shownWait // by victim
 	audible              audibleVictim
 	released             bool               // its manager has allowed it to leave
 	health               cluster.NodeHealth // as published last

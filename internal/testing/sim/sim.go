@@ -171,6 +171,7 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 	s.after(5000, s.checkPeriodically)
 	s.after(1000, s.endDisturbances)
 	s.after(1000, s.sampleFaults)
+	s.after(1000, s.checkDeadlines)
 	s.after(tpmInterval, s.writeTPMs)
 	if s.set.hasWitness() {
 		s.startWitness()

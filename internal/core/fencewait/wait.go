@@ -1,0 +1,63 @@
+package fencewait
+
+import "time"
+
+// Cause is why the members wait. It is part of the replicated state.
+type Cause string
+
+// The causes.
+const (
+	MayBeBooting Cause = "booting"
+	MayRejoin    Cause = "rejoining"
+	Unanswered   Cause = "unanswered"
+	MayBeRunning Cause = "running"
+)
+
+// Explain returns the cause as the status words it.
+func (c Cause) Explain() string {
+	return map[Cause]string{
+		MayBeBooting: "it may be booting (post_join_delay)",
+		MayRejoin:    "it may be about to rejoin",
+		Unanswered:   "neither it nor its fence device answers, as in an outage of the network",
+		MayBeRunning: "it may still be running its services",
+	}[c]
+}
+
+// Wait is why and for how long the members leave a victim alone. By its deadline, the victim is fenced or an agent runs,
+// whatever the inquiries find. The deadline is the later of two times.
+type Wait struct {
+	Cause     Cause
+	For       time.Duration `json:",omitempty"` // from the decision
+	AfterLoss time.Duration `json:",omitempty"` // from the loss of the victim
+}
+
+// wait returns the Wait that a plan begins.
+func (f Facts) wait(t Trigger, p Plan) Wait {
+	switch {
+	case p.Unreached:
+		// The last inquiry can begin just before the outage is too long, and get an answer.
+		return Wait{Cause: Unanswered, AfterLoss: max(f.SelfFence, f.longestOutage()+InquiryPause+f.rejoinDelay())}
+	case p.Step != FenceLater || t == RoundFailed:
+		return Wait{}
+	}
+	w := Wait{Cause: MayRejoin, For: p.After}
+	if p.AskOnce && f.ridesOutages() {
+		w.For += f.failDelay()
+	} else if p.AskOnce {
+		w.For += f.poweredDelay()
+	}
+	if f.AtStartup && !f.SeenToFail {
+		w.Cause = MayBeBooting
+	}
+	watchdogFollows := f.SelfFence > 0 && (p.WatchdogOnly || f.WatchdogFirst)
+	if watchdogFollows && f.SelfFence > f.SinceLoss+w.For {
+		w.Cause = MayBeRunning
+	}
+	switch {
+	case watchdogFollows:
+		w.AfterLoss = f.SelfFence
+	case w.For == 0:
+		return Wait{}
+	}
+	return w
+}
