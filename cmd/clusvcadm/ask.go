@@ -25,7 +25,7 @@ func (c *command) ask(ctx context.Context, q options) int {
 	}
 	a := wire.Action{Verb: q.verb, Service: q.service, ByDomain: q.byDomain, DryRun: q.dryRun}
 	if q.verb == cluster.Migrate && q.target == nil {
-		node, err := c.bestTarget(ctx, st, q.service)
+		node, err := c.migrationTarget(ctx, st, q.service)
 		if err != nil {
 			fmt.Fprintf(c.stderr, "Cannot choose a target for %s: %s\n", q.service, wire.SystemError(err))
 			return 1

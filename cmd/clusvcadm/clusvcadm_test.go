@@ -169,3 +169,25 @@ func TestRequestsThatChangeNothing(t *testing.T) {
 		}
 	}
 }
+
+// choosing would relocate a VM to node 3, and migrate it to node 2.
+type choosing struct{ fakeCmand }
+
+func (c *choosing) Status(context.Context) (cluster.Status, error) {
+	members := []cluster.Member{{ID: 1, Name: "n1", Online: true, Local: true}, {ID: 2, Name: "n2", Online: true}, {ID: 3, Name: "n3", Online: true}}
+	return cluster.Status{Quorate: true, Local: 1, Members: members, Manager: cluster.Manager{Running: true}, Services: []cluster.Service{{Name: "vm:web", Owner: 1}}}, nil
+}
+
+func (c *choosing) Act(_ context.Context, a wire.Action) (wire.Answer, error) {
+	if a.Verb == cluster.Relocate {
+		return wire.Answer{Owner: 3, DryRun: &cluster.DryRun{}}, nil
+	}
+	return wire.Answer{Owner: 2, DryRun: &cluster.DryRun{Target: 2}}, nil
+}
+
+func TestMigrateAsksForTheTargetOfAMigration(t *testing.T) {
+	serve(t, new(choosing))
+	if got, want := clusvcadm("--migrate", "web"), "Trying to migrate vm:web to n2...Success\n"; got != (result{want, "", 0}) {
+		t.Errorf("got %+v; want %q", got, want)
+	}
+}

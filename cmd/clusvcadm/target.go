@@ -86,14 +86,14 @@ func shared(a, b string) int {
 	return n
 }
 
-// bestTarget returns the node to which -r would move a service.
-func (c *command) bestTarget(ctx context.Context, st cluster.Status, service string) (string, error) {
-	answer, err := c.client.DryRun(ctx, wire.Action{Verb: cluster.Relocate, Service: service})
+// migrationTarget returns the node that the manager chooses for a migration.
+func (c *command) migrationTarget(ctx context.Context, st cluster.Status, service string) (string, error) {
+	answer, err := c.client.DryRun(ctx, wire.Action{Verb: cluster.Migrate, Service: service})
 	switch {
 	case err != nil:
 		return "", err
-	case answer.Owner == 0 || answer.Owner == st.Service(service).Owner:
+	case answer.DryRun == nil || answer.DryRun.Target == 0:
 		return "", errors.New(cmp.Or(answer.Problem, answer.Result.String()))
 	}
-	return memberName(st, answer.Owner), nil
+	return memberName(st, answer.DryRun.Target), nil
 }

@@ -48,6 +48,15 @@ func TestUnequalHosts(t *testing.T) {
 		if got := warnings(2); got != "" {
 			t.Errorf("warnings for node2 = %q; want none", got)
 		}
+		anywhere := wire.Action{Verb: cluster.Migrate, Service: "vm:a", DryRun: true}
+		if got := act(t, c, 3, anywhere, cluster.Success); got.DryRun.Target != 2 || got.Owner != 2 {
+			t.Errorf("a dry run without a target chooses node %d and ends on %d; want node 2", got.DryRun.Target, got.Owner)
+		}
+		anywhere.DryRun = false
+		act(t, c, 3, anywhere, cluster.Success)
+		runs(t, c, "a", 2)
+		act(t, c, 3, anywhere, cluster.Success)
+		runs(t, c, "a", 1)
 		act(t, c, 1, wire.Action{Verb: cluster.Drain, Target: 1}, cluster.Success)
 		runs(t, c, "a", 2)
 	})

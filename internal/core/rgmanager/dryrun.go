@@ -38,6 +38,10 @@ func (m *Manager) TryInTurn(predictFailure func(Action) string) func(Request) (c
 			t.underWay()
 			first = false
 		}
+		if s := t.m.Services[r.Service]; s != nil && r.Verb == cluster.Migrate && r.Target == 0 {
+			t.Target = t.m.migrationTarget(s)
+			t.request.Target = t.Target
+		}
 		t.step(t.request)
 		t.run()
 		if t.reply == nil {

@@ -54,7 +54,8 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 // lastObjection explains a failure for which neither the cluster's state nor the requested node is to blame.
 func (m *Manager) lastObjection(r Request, s *service) string {
 	settled := s.State == cluster.Started || s.State == cluster.Stopped
-	if choosesNode := r.Verb == cluster.Relocate || r.Verb == cluster.Enable && s.Owner == 0; settled && choosesNode {
+	choosesNode := r.Verb == cluster.Relocate || r.Verb == cluster.Enable && s.Owner == 0 || r.Verb == cluster.Migrate && r.Target == 0 && s.migratory()
+	if settled && choosesNode {
 		if why := m.rejections(s, s.Owner); why != "" {
 			return why
 		}

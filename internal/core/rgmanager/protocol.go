@@ -10,10 +10,11 @@ const (
 
 // The features of protocol 15.
 const (
-	featureNarrowRetry   = 15 // a <service> is retried only where its start has lacked a device or a link
-	featureDevices       = 15 // a <service> starts neither on another LUN nor while its file system is in use
-	featureRequestedStop = 15 // fault_fencing spares a node after a requested stop, is announced, and stops all <service>s first
-	featureStoredWait    = 15 // the state holds the cause and the deadline of a wait for fencing
+	featureNarrowRetry     = 15 // a <service> is retried only where its start has lacked a device or a link
+	featureDevices         = 15 // a <service> starts neither on another LUN nor while its file system is in use
+	featureRequestedStop   = 15 // fault_fencing spares a node after a requested stop, is announced, and stops all <service>s first
+	featureStoredWait      = 15 // the state holds the cause and the deadline of a wait for fencing
+	featureMigrationTarget = 15 // the manager chooses the target of a migration that names none
 )
 
 // ComparesDevices reports whether all members support featureDevices.

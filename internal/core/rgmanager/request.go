@@ -328,7 +328,13 @@ func (m *Manager) planRestart(r Request, s *service) (*job, cluster.Result) {
 // VM.
 func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 	online := m.eligible()
+	chooses := r.Target == 0 && m.protocol >= featureMigrationTarget
+	if chooses {
+		r.Target = m.migrationTarget(s)
+	}
 	switch {
+	case chooses && r.Target == 0 && s.migratory():
+		return nil, cluster.Failure
 	case !s.migratory() || m.conf.NodeByID(r.Target) == nil:
 		return nil, cluster.InvalidOperation
 	case !online.Has(r.Target):
@@ -345,6 +351,13 @@ func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.FrozenService
 	}
 	return &job{Kind: migrate, Origin: s.Owner, Target: r.Target}, 0
+}
+
+// migrationTarget returns the node to which a drain would migrate a VM, or 0.
+func (m *Manager) migrationTarget(s *service) cluster.NodeID {
+	online := m.eligible()
+	target, _ := m.bestTarget(s, online.Without(s.Owner), online)
+	return target
 }
 
 // planStop plans clusvcadm -s and -d. The service is stopped wherever it may be running. After a failed

@@ -48,5 +48,6 @@ type DryRun struct {
 	Candidates []Candidate `json:"candidates,omitempty"`
 	Problem    string      `json:"problem,omitempty"`   // why the request cannot be carried out
 	Warnings   []string    `json:"warnings,omitempty"`  // warnings of the readiness check; they do not affect the result
+	Target     NodeID      `json:"target,omitempty"`    // the node that the manager has chosen for a migration without a target
 	NotReady   bool        `json:"not_ready,omitempty"` // a step is predicted to fail; the real request would still try it
 }

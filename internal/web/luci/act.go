@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"fangnetz/internal/api/wire"
@@ -41,20 +40,6 @@ func (q *request) formAction(p picture, service string) (action, error) {
 			return action{}, err
 		}
 		service = s.Name
-		if verb == cluster.Migrate && node == "" {
-			ctx, cancel := context.WithTimeout(q.Context(), 2*pulse)
-			defer cancel()
-			// Query cmand directly, because the node eligibility cached by feed.suits can be out of date.
-			candidates, err := q.site.feed.cmand.Candidates(ctx, service)
-			if err != nil {
-				return action{}, problem{http.StatusBadGateway, explain(err)}
-			}
-			id := p.migrationTarget(s, candidates[service])
-			if id == 0 {
-				return action{}, problem{http.StatusConflict, "Cannot migrate " + service + ": no other node is eligible. See Placement on its page."}
-			}
-			node = p.NodeName(id)
-		}
 		w.Service, w.Next = service, link("/service", "name", service)
 		w.Offer = offerFor(verb, s)
 		w.What = w.Offer.describe(service, "")
@@ -77,30 +62,6 @@ func (q *request) formAction(p picture, service string) (action, error) {
 		}
 	}
 	return w, nil
-}
-
-// migrationTarget proposes an eligible node other than the owner, or 0. It prefers a node that passes the
-// readiness check, then the best failover domain score, then the most free memory.
-func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candidate) cluster.NodeID {
-	candidates = slices.DeleteFunc(slices.Clone(candidates), func(c cluster.Candidate) bool { return c.Node == s.Owner || verdictOf(c).Class == "never" })
-	if len(candidates) == 0 {
-		return 0
-	}
-	free := map[cluster.NodeID]cluster.MiB{}
-	for _, m := range p.Status.Members {
-		if m.Capacity != nil {
-			free[m.ID] = m.Capacity.Free()
-		}
-	}
-	rank := func(c cluster.Candidate) int {
-		if slices.ContainsFunc(s.NotReady, func(n cluster.NotReady) bool { return n.Node == c.Node }) {
-			return -1
-		}
-		return slices.Index([]string{"good", "better", "best"}, c.Score)
-	}
-	return slices.MaxFunc(candidates, func(a, b cluster.Candidate) int {
-		return cmp.Or(rank(a)-rank(b), cmp.Compare(free[a.Node], free[b.Node]))
-	}).Node
 }
 
 // Title returns the field What with its first letter in uppercase.
@@ -142,6 +103,13 @@ func (q *request) try() error {
 	}
 	if answer.Result == cluster.Denied {
 		return problem{http.StatusForbidden, "You have read-only access. To operate services, join the group cluster and log in again."}
+	}
+	if w.Verb == cluster.Migrate && w.Target == 0 { // the confirmation names the node that the manager has chosen
+		if answer.DryRun == nil || answer.DryRun.Target == 0 {
+			return problem{http.StatusConflict, "Cannot migrate " + w.Service + ": no other node is eligible. See Placement on its page."}
+		}
+		w.Target, w.Node = answer.DryRun.Target, p.NodeName(answer.DryRun.Target)
+		w.What = w.Offer.describe(w.Service, w.Node)
 	}
 	return q.show("try", w.Title(), false, p, preview{w, answer})
 }

@@ -130,7 +130,7 @@ func (f *fake) take() string {
 
 func (f *fake) Act(_ context.Context, a wire.Action) (wire.Answer, error) {
 	if a.DryRun {
-		return wire.Answer{Problem: name("mind"), DryRun: &cluster.DryRun{Steps: []string{name("stop it")}, Problem: name("careful"),
+		return wire.Answer{Problem: name("mind"), DryRun: &cluster.DryRun{Steps: []string{name("stop it")}, Problem: name("careful"), Target: 3,
 			Candidates: []cluster.Candidate{{Node: 2, Score: "best", Reason: name("preferred")}}}}, nil
 	}
 	f.do(string(a.Verb), a.Service, a.Target)
