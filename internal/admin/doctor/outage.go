@@ -15,17 +15,12 @@ import (
 )
 
 // outages states what outage_timeout gains and costs, and reports what would keep a guest from outlasting that time.
-func outages(ctx context.Context, h *host, out *notes) error {
+func outages(_ context.Context, h *host, out *notes) error {
 	if trade := h.Conf.OutageTrade(); trade != "" {
 		out.advise(conf.ChangeOutageTimeout, "%s", trade)
 	}
 	if h.Conf.OutageTimeout == 0 || len(h.Conf.Nodes) < 2 {
 		return nil
-	}
-	if h.Watchdog != nil {
-		if armed, err := h.Watchdog(ctx); err == nil && !armed.Verifies {
-			out.warn("clusvcadm --reboot "+h.Node.Name, "outage_timeout is not in effect: the watchdog process is that of release 0.6")
-		}
 	}
 	if len(h.glob("/sys/kernel/dlm/*")) > 0 {
 		out.advise("man cluster.conf # altname", "DLM cannot merge after a network outage, so only one node keeps its guests and the others are fenced; a second cluster link (<altname>) avoids that")

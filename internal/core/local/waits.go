@@ -103,7 +103,11 @@ func (c *Core) missingVotes() string {
 // outageProblem says why a configured outage_timeout does not protect this node's services, or returns "".
 func (c *Core) outageProblem() string {
 	switch m := c.replica.Manager(); {
-	case c.Conf().OutageTimeout == 0 || !m.Quorate || c.outage.limit > 0 || len(c.Conf().Nodes) == 1:
+	case c.Conf().OutageTimeout == 0 || len(c.Conf().Nodes) == 1:
+		return ""
+	case c.self.IgnoresKeep:
+		return "the watchdog process is that of release 0.6; run clusvcadm --reboot " + c.Conf().NodeName(c.local)
+	case !m.Quorate || c.outage.limit > 0:
 		return ""
 	case len(m.UnawareOfOutages()) > 0:
 		return c.nodeNames(m.UnawareOfOutages()) + " must join once with that setting"
