@@ -43,6 +43,24 @@ func TestStopNeedsTheDevice(t *testing.T) {
 	shell(t, `umount /mnt/other`)
 }
 
+// A guest may still be migrating when its host shuts down, whatever its emulator is called.
+func TestShutdownSparesGuests(t *testing.T) {
+	withDisks(t)
+	if !separate(t, "-nmpf", `mount -t tmpfs none /mnt; mount -t tmpfs none /run; mkdir -p /run/systemd/system /mnt/bin; cp /bin/sleep /mnt/bin/kvm
+		printf '#!/bin/sh\necho stopping' >/mnt/bin/systemctl; chmod +x /mnt/bin/systemctl; mount --bind /mnt/bin /usr/local/sbin
+		export NOTES=/mnt/notes PATH=/usr/local/sbin:$PATH`) {
+		return
+	}
+	fs := []string{"device", os.Getenv("DISK"), "mountpoint", "/mnt/data", "fstype", "ext4"}
+	wants(t, "start", act(t, "start", 0, "fs", fs...), "")
+	shell(t, `for p in kvm sleep; do env -C /mnt/data $p 300 >/dev/null 2>&1 & until [ $(cat /proc/$!/comm) = $p ]; do :; done; done`)
+	stop := Call{Resource: "fs:x", Type: "fs", Action: "stop", Hard: true, Limit: 3 * time.Second, Attrs: pairs(fs...)}
+	if (Program{StateDir: os.Getenv("NOTES")}).Run(t.Context(), stop) == nil {
+		t.Error("the stop has succeeded beside a guest")
+	}
+	shell(t, `pgrep -r S,R -x kvm; if pgrep -r S,R -x sleep; then exit 1; fi`)
+}
+
 func pairs(words ...string) (attrs []conf.Attr) {
 	for i := 0; i < len(words); i += 2 {
 		attrs = append(attrs, conf.Attr{Key: words[i], Value: words[i+1]})
