@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // assumedInterval is the heartbeat interval to assume for status blocks written by RHCS, which do not
@@ -38,8 +36,8 @@ func (c command) create(path, label string) error {
 		return err
 	}
 	defer device.Close()
-	if pid := openedBy(path); pid != "" {
-		return fmt.Errorf("%s is in use: process %s has it open for writing", path, pid)
+	if err := blockdev.CheckUnwritten(path); err != nil {
+		return err
 	}
 	switch err := checkIdle(device); {
 	case err == nil:
@@ -51,24 +49,6 @@ func (c command) create(path, label string) error {
 	return device.Format(qdisk.Header{Label: label, Host: host, Created: time.Now().Unix()}, func(id cluster.NodeID) {
 		fmt.Fprintf(c.stdout, "Initializing status block for node %d...\n", id)
 	})
-}
-
-// openedBy returns the PID of another process, such as QEMU, that has the device open for writing. It
-// returns "" if there is none.
-func openedBy(path string) string {
-	target, _ := filepath.Abs(path)
-	target, _ = filepath.EvalSymlinks(target)
-	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	for _, fd := range descriptors {
-		pid := strings.Split(fd, "/")[2]
-		if name, err := os.Readlink(fd); err != nil || name != target || pid == strconv.Itoa(os.Getpid()) {
-			continue
-		}
-		if link, err := os.Lstat(fd); err == nil && link.Mode()&0o200 != 0 {
-			return pid
-		}
-	}
-	return ""
 }
 
 // checkIdle fails if any node still writes heartbeats to the device. If a status block shows an active

@@ -94,8 +94,5 @@ func checkClosed(path string) error {
 		return fmt.Errorf("%w %s: %w", ErrUnreadable, path, err)
 	}
 	unix.Close(fd)
-	if pid := blockdev.Writers()[blockdev.Number(path)]; pid != 0 {
-		return fmt.Errorf("%s is in use: process %d has it open for writing", path, pid)
-	}
-	return nil
+	return blockdev.CheckUnwritten(path)
 }
