@@ -275,9 +275,6 @@ func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
 		return wire.CheckAnswer{Findings: []wire.Finding{{Severity: "error", Message: err.Error()}}}, nil
 	}
 	var answer wire.CheckAnswer
-	if r.has("release", "0.5") { // it does not know the attribute
-		text = []byte(strings.Replace(string(text), `witness="1"`, `witness_="1"`, 1))
-	}
 	doc, err := conf.Parse("cluster.conf", text)
 	for _, message := range warningsOf(doc) {
 		answer.Findings = append(answer.Findings, wire.Finding{Severity: "warning", Message: message})

@@ -20,8 +20,7 @@ func (c *command) armWatchdogs(ctx context.Context, p *preflight, names []string
 		if a.Loaded {
 			c.println("%s has no watchdog device, so it now loads softdog, also at boot.", name)
 		}
-		answered := len(a.Problems) == 0 && a.Addresses == nil // release 0.5 runs its checks instead
-		if !answered || a.Armed || !mayRun(ctx, h) {
+		if len(a.Problems) > 0 || a.Armed || !mayRun(ctx, h) {
 			continue
 		}
 		err := h.power(ctx, "systemctl restart cmand.service")

@@ -298,11 +298,6 @@ func (c *command) changeWitness(ctx context.Context, place string) error {
 // planChange checks the place for the witness of a running pair.
 func (p *preflight) planChange(ctx context.Context, l *live, place string) (w witnessPlan, err error) {
 	pair, current := pairOf(l.config.Name, p.names, p.hosts, l.text), witnessOf(l.config)
-	if place != noWitness {
-		if err := p.checkReleases(ctx, l); err != nil {
-			return w, err
-		}
-	}
 	if current != "" && (place == "" || pair.Owner.Names(place, current)) {
 		if pair.Owner.Configured = true; pair.Verify(ctx, current) == nil {
 			return witnessPlan{Choice: witness.Choice{Path: current}, kept: true}, nil
@@ -313,29 +308,6 @@ func (p *preflight) planChange(ctx context.Context, l *live, place string) (w wi
 		err = fmt.Errorf("%s; run %s", w.missing(), witnessRemedy)
 	}
 	return w, err
-}
-
-// unknownWitness is how release 0.5 reports the attribute. That release would use the witness as a plain quorum disk.
-const unknownWitness = "unknown attribute witness"
-
-// checkReleases returns an error unless the running cmand of each node supports a witness.
-func (p *preflight) checkReleases(ctx context.Context, l *live) error {
-	next, err := setup.WithWitness(l.text, "/witness")
-	if err != nil || next == nil {
-		return err
-	}
-	for _, name := range p.names {
-		answer, err := p.hosts[name].client.Check(ctx, next)
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, p.hosts[name].unanswered(err))
-		}
-		for _, f := range answer.Findings {
-			if strings.Contains(f.Message, unknownWitness) {
-				return fmt.Errorf("%s runs release 0.5, which has no witness; finish the upgrade first", name)
-			}
-		}
-	}
-	return nil
 }
 
 func (c *command) previewWitness(ctx context.Context, l *live, w witnessPlan) error {

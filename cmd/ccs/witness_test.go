@@ -93,8 +93,6 @@ func TestSetWitness(t *testing.T) {
 	r.history[0] = strings.NewReplacer(` stale_state="wait"`, "", `<device name="bmc1"`, `<device name="bmc1" delay="5"`).Replace(r.active())
 	r.want(1, "--setwitness", "the hosts share no mount")
 	path := r.addShare()
-	r.faults = []string{"release 0.5"}
-	r.want(1, "--setwitness", "n1 runs release 0.5")
 	r.faults = []string{"join n2"}
 	r.want(1, "--setwitness", "start cmand on n2")
 	r.faults = []string{"softdog n2"}

@@ -85,7 +85,7 @@ func checkDirect(ctx context.Context, conn *ssh.Conn, path conf.MemoryPath, host
 	}
 	a, answered := askTarget(conn, pathQuestion{e.address, e.first, e.last, path.TLS})
 	switch {
-	case !answered: // release 0.5, or a login without root's rights
+	case !answered: // a login without root's rights
 		return e.knock(ctx)
 	case a.Problem != "":
 		return errors.New("on the target, " + a.Problem)

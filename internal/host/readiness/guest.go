@@ -99,7 +99,7 @@ func GuestWarnings(service string, source, target, fit Report) (warnings []strin
 		warnings = append(warnings, cluster.CPUWarning(source.CPU, target.CPU))
 	}
 	for _, p := range fit.Problems[service] {
-		if p.Need.Kind == needGuest { // release 0.4 answers with an ordinary check
+		if p.Need.Kind == needGuest {
 			warnings = append(warnings, p.Text)
 		}
 	}

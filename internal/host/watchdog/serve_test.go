@@ -104,7 +104,7 @@ func (s *served) client(t *testing.T) (*Client, *log) {
 
 func configure(t *testing.T, c *Client, config Config, want Armed) {
 	t.Helper()
-	want.Services, want.Leases, want.Verifies = true, true, true
+	want.Verifies = true
 	if want.Device && want.Driver == "" {
 		want.Driver = "FIFO"
 	}

@@ -65,11 +65,6 @@ type Armed struct {
 	Verifies bool `json:"verifies,omitempty"`
 	// DeviceTimeout is the timeout that the driver applied, or 0 without a device.
 	DeviceTimeout time.Duration `json:"device_timeout"`
-	// Services reports whether the process checks for running services. A process of an earlier release
-	// does not.
-	Services bool `json:"services,omitempty"`
-	// Leases reports whether the process knows Config.RingLease. A process of release 0.5 does not.
-	Leases bool `json:"leases,omitempty"`
 	// Lockspaces reports whether a DLM lockspace counts as running.
 	Lockspaces bool `json:"lockspaces,omitempty"`
 }
