@@ -88,7 +88,7 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 	if faults := after.Check().Since(before.Check()).Blocking(); len(faults) > 0 {
 		return faults
 	}
-	if err := c.refuseWarnings(except(warningsOf(after), warningsOf(before))); err != nil {
+	if err := c.refuseWarnings(lasting(except(warningsOf(after), warningsOf(before)), next)); err != nil {
 		return err
 	}
 	changes := conf.Diff(before, after)
@@ -106,7 +106,6 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 // refuseWarnings returns an error for the warnings that a change would add, unless -i accepts them. cmand replaces
 // most invalid values with their defaults, so a typing error would otherwise succeed.
 func (c *command) refuseWarnings(warnings []string) error {
-	warnings = slices.DeleteFunc(slices.Clone(warnings), func(text string) bool { return strings.Contains(text, conf.LoneMember) })
 	if len(warnings) == 0 || c.q.has("ignore") {
 		return nil
 	}
@@ -118,7 +117,7 @@ type judge func(ctx context.Context, l *live, next []byte, warnings []string) ([
 
 // judgeChange has the members test the fence devices and migration paths that change.
 func (c *command) judgeChange(ctx context.Context, l *live, next []byte, warnings []string) ([]string, error) {
-	if err := c.refuseWarnings(warnings); err != nil {
+	if err := c.refuseWarnings(lasting(warnings, next)); err != nil {
 		return nil, err
 	}
 	tried, err := l.client.TryConfig(ctx, next)
@@ -138,6 +137,18 @@ func warningsOf(doc *conf.Document) (list []string) {
 		}
 	}
 	return list
+}
+
+// lasting returns the warnings about a cluster.conf that are not conf.Fault.Interim.
+func lasting(warnings []string, text []byte) []string {
+	doc, err := conf.Parse("", text)
+	if err != nil {
+		return warnings
+	}
+	faults := doc.Check()
+	return slices.DeleteFunc(slices.Clone(warnings), func(message string) bool {
+		return slices.ContainsFunc(faults, func(f conf.Fault) bool { return f.Interim && f.Message == message })
+	})
 }
 
 func except(list, known []string) []string {

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
-	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 )
@@ -73,7 +71,9 @@ func localAlarms(ctx context.Context, h *host, out *notes) error {
 		if unused := a.Code == alarm.DeviceOffline && st.Device.Disk != nil && st.Device.Disk.Unused; unused {
 			f.Severity = cluster.FoundWarning
 		}
-		if a.Local() && !strings.Contains(a.Text, qdisk.BlockingProblem) { // witnessStorage reports that
+		ofDevice := a.Code == alarm.DeviceOffline || a.Code == alarm.DeviceFault
+		blocking := ofDevice && st.Device.Disk != nil && st.Device.Disk.Blocking // witnessStorage reports that
+		if a.Local() && !blocking {
 			out.addFinding(f)
 		}
 	}
@@ -93,7 +93,7 @@ func WithAlarms(found []cluster.Finding, f alarm.Facts) []cluster.Finding {
 	}
 	for _, a := range alarm.WithConsequences(f) {
 		examined := slices.ContainsFunc(ofNodes, func(o cluster.Finding) bool {
-			sameNode := o.Node == a.Node || strings.Contains(o.Text, " "+a.Node+":")
+			sameNode := o.Node == a.Node || o.Peer != "" && o.Peer == a.Node
 			return sameNode && o.Severity != cluster.FoundAdvice && slices.Contains(examinedBy[a.Code], o.Check)
 		})
 		repeats := examined && a.Severity < alarm.Critical || a.Explained && a.Code != alarm.Unprotected

@@ -47,7 +47,7 @@ func directPath(ctx context.Context, h *host, out *notes) error {
 			if slices.Contains(allowed, n.ID) && first(n.Name) {
 				wg.Go(func() {
 					if err := h.DirectPath(ctx, vm, n.Name); err != nil {
-						out.fault("ip address; nft list ruleset # on both nodes", "VMs cannot migrate from this node to %s on the direct path: %v", n.Name, err)
+						out.peerFault(n.Name, "ip address; nft list ruleset # on both nodes", "VMs cannot migrate from this node to %s on the direct path: %v", n.Name, err)
 					}
 				})
 			}

@@ -197,6 +197,11 @@ func (n *notes) advise(command, format string, args ...any) {
 	n.report(cluster.FoundAdvice, command, fmt.Sprintf(format, args...))
 }
 
+// peerFault is fault for an error that concerns another node.
+func (n *notes) peerFault(peer, command, format string, args ...any) {
+	n.addFinding(cluster.Finding{Severity: cluster.FoundError, Check: n.check, Peer: peer, Text: fmt.Sprintf(format, args...), Command: command})
+}
+
 func (n *notes) report(severity, command, text string) { n.add(n.check, severity, command, text) }
 
 func (n *notes) add(check, severity, command, text string) {

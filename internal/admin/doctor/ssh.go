@@ -21,7 +21,7 @@ func logins(ctx context.Context, h *host, out *notes) error {
 	for _, n := range h.peers() {
 		wg.Go(func() {
 			if err := h.Login(ctx, n.Name); err != nil {
-				out.fault(readiness.LoginRemedy(n.Name, err), "VMs cannot migrate from this node to %s: %v", n.Name, err)
+				out.peerFault(n.Name, readiness.LoginRemedy(n.Name, err), "VMs cannot migrate from this node to %s: %v", n.Name, err)
 			}
 		})
 	}

@@ -164,9 +164,6 @@ func (v *visit) checkFenceDevices(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, devicesTime)
 	defer cancel()
 	a, err := v.client.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: !v.local, Sample: !v.local})
-	if errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) { // an earlier release of cmand does not support Sample
-		a, err = v.client.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: !v.local})
-	}
 	if err != nil {
 		v.add(cluster.FoundWarning, "", "fence devices", "fence_check --all -v", "cannot query the fence devices: "+err.Error())
 		return
@@ -217,8 +214,8 @@ func (v *visit) mute(from, node, device, agent, problem string) {
 	if strings.Contains(problem, "ERROR:") {
 		problem = cluster.FenceCause(problem)
 	}
-	v.add(cluster.FoundError, from, "fence devices", "fence_node -vv -S "+node,
-		fmt.Sprintf("fence device %s (%s) cannot report the status of %s: %s", device, agent, node, strings.Join(strings.Fields(problem), " ")))
+	v.findings = append(v.findings, cluster.Finding{Severity: cluster.FoundError, Node: from, Peer: node, Check: "fence devices", Command: "fence_node -vv -S " + node,
+		Text: fmt.Sprintf("fence device %s (%s) cannot report the status of %s: %s", device, agent, node, strings.Join(strings.Fields(problem), " "))})
 }
 
 // verdict returns errFound if there is a warning or an error among the findings.

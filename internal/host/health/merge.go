@@ -16,9 +16,9 @@ const maxText = 400
 
 // problemKey identifies a problem, so that identical problems of several VMs are merged into one.
 type problemKey struct {
-	need     cluster.Need
-	severity cluster.Severity
-	text     string
+	need           cluster.Need
+	severity       cluster.Severity
+	text, treeText string
 }
 
 // merge builds this node's health report from the checks of the VM definitions and the probes of the needs.
@@ -40,19 +40,20 @@ func (m *Monitor) merge() cluster.NodeHealth {
 			report.Services[service] = *facts
 		}
 		for _, p := range m.vms[service].problems {
-			if key := (problemKey{p.Need, p.Severity, p.Text}); !m.probeCovers(p) {
+			if key := (problemKey{p.Need, p.Severity, p.Text, p.TreeText}); !m.probeCovers(p) {
 				affected[key] = append(affected[key], service)
 			}
 		}
 	}
 	for id, n := range m.needs {
 		if p := n.problem; p != nil {
-			affected[problemKey{id, p.Severity, p.Text}] = slices.Clone(n.services)
+			affected[problemKey{id, p.Severity, p.Text, p.TreeText}] = slices.Clone(n.services)
 		}
 	}
 	for key, services := range affected {
 		key.need.Name = m.conf.Secrets.Redact(key.need.Name)
-		report.Problems = append(report.Problems, byKind(cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)})...)
+		p := cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)}
+		report.Problems = append(report.Problems, byKind(p, m.display(cmp.Or(key.treeText, key.text)))...)
 	}
 	slices.SortFunc(report.Problems, func(a, b cluster.Problem) int {
 		return cmp.Or(cmp.Compare(a.Need.Kind, b.Need.Kind), cmp.Compare(a.Need.Name, b.Need.Name),
@@ -70,11 +71,11 @@ func (m *Monitor) fails(v *vm, id cluster.Need) bool {
 
 // byKind splits a problem between VMs and <service>s. It only keeps a <service> from starting, because the agents
 // judge one that runs.
-func byKind(p cluster.Problem) (parts []cluster.Problem) {
+func byKind(p cluster.Problem, treeText string) (parts []cluster.Problem) {
 	vms, trees := p, p
 	vms.Services = slices.DeleteFunc(slices.Clone(p.Services), cluster.IsTree)
 	trees.Services = slices.DeleteFunc(slices.Clone(p.Services), func(name string) bool { return !cluster.IsTree(name) })
-	trees.Severity, trees.Text = cluster.StartBlocker, strings.Replace(p.Text, ", so VMs on ", ", so addresses on ", 1)
+	trees.Severity, trees.Text = cluster.StartBlocker, treeText
 	if len(vms.Services) > 0 || len(trees.Services) == 0 {
 		parts = append(parts, vms)
 	}

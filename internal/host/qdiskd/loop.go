@@ -341,7 +341,7 @@ func (l *loop) status() cluster.QuorumDevice {
 		}
 	}
 	if l.last.blocking && s.Problem == "" {
-		s.Problem = "it " + qdisk.BlockingProblem + "; move it with ccs --setwitness PATH"
+		s.Problem, s.Disk.Blocking = "it "+qdisk.BlockingProblem+"; move it with ccs --setwitness PATH", l.ioProblem() == ""
 	}
 	s.Problem = cmp.Or(l.ioProblem(), s.Problem)
 	s.Disk.Path, s.Disk.Latency, s.Disk.Errors = l.last.path, l.latency().Milliseconds(), l.errors

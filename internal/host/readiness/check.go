@@ -117,7 +117,7 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 	if ctx.Err() == nil {
 		go func() { c.run(ctx); c.freeSlot(); close(done) }()
 	}
-	late := Problems{{cluster.Need{}, cluster.Unknown, diskCheck, "the check timed out because storage or libvirtd does not respond", "dmesg | tail; virsh list"}}
+	late := Problems{{Severity: cluster.Unknown, Check: diskCheck, Text: "the check timed out because storage or libvirtd does not respond", Command: "dmesg | tail; virsh list"}}
 	select {
 	case <-done:
 		late = nil
@@ -191,7 +191,7 @@ func (c *vmCheck) connect(ctx context.Context) bool {
 		c.use(t)
 	}
 	if slices.Contains(c.req.Hung, t.Need) {
-		c.note(&Problem{t.Need, cluster.Hung, c.subject, storage.Hang(t).Error(), "virsh list"})
+		c.note(&Problem{Need: t.Need, Severity: cluster.Hung, Check: c.subject, Text: storage.Hang(t).Error(), Command: "virsh list"})
 		c.add(cluster.Need{}, cluster.Unknown, "virsh list", "the definition was not checked")
 		return false
 	}
@@ -261,7 +261,7 @@ func describe(n cluster.Need) string {
 }
 
 func (c *vmCheck) add(n cluster.Need, s cluster.Severity, command, format string, args ...any) {
-	c.note(&Problem{n, s, c.subject, fmt.Sprintf(format, args...), command})
+	c.note(&Problem{Need: n, Severity: s, Check: c.subject, Text: fmt.Sprintf(format, args...), Command: command})
 }
 
 // note records a problem unless it is nil.

@@ -68,12 +68,12 @@ func Probe(ctx context.Context, n Node, t Target) *Problem {
 }
 
 func unchecked(t Target, check string, err error) *Problem {
-	return &Problem{t.Need, cluster.Unknown, check, fmt.Sprintf("cannot check %s: %v", t, err), ""}
+	return &Problem{Need: t.Need, Severity: cluster.Unknown, Check: check, Text: fmt.Sprintf("cannot check %s: %v", t, err), Command: ""}
 }
 
 func libvirtProblem(root string, t Target, err error) *Problem {
 	if unmet, ok := errors.AsType[Unmet](err); ok {
-		return &Problem{t.Need, cluster.Blocker, "libvirt", "libvirtd " + string(unmet), RestartLibvirt(root)}
+		return &Problem{Need: t.Need, Severity: cluster.Blocker, Check: "libvirt", Text: "libvirtd " + string(unmet), Command: RestartLibvirt(root)}
 	} else if err != nil {
 		return unchecked(t, "libvirt", err)
 	}
@@ -97,7 +97,7 @@ func storageProblem(t Target, err error) *Problem {
 			host, _, _ := net.SplitHostPort(first)
 			command = "ping " + quote(host)
 		}
-		return &Problem{outage.Target.Need, outage.Severity, "disks", outage.Error(), command}
+		return &Problem{Need: outage.Target.Need, Severity: outage.Severity, Check: "disks", Text: outage.Error(), Command: command}
 	} else if err != nil {
 		return unchecked(t, "disks", err)
 	}
@@ -126,7 +126,7 @@ func probeSystemDisk(root string, t Target) *Problem {
 			reason = "is full"
 		}
 		if reason != "" {
-			return &Problem{t.Need, cluster.Failing, "disk space", "the file system of " + dir + " " + reason, "df " + quote(dir) + "; dmesg | tail"}
+			return &Problem{Need: t.Need, Severity: cluster.Failing, Check: "disk space", Text: "the file system of " + dir + " " + reason, Command: "df " + quote(dir) + "; dmesg | tail"}
 		}
 	}
 	return nil

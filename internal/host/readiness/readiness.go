@@ -21,6 +21,8 @@ type Problem struct {
 	Check    string // the name of the check, as in the findings of cmand doctor
 	Text     string // names the object, but neither the VM nor the node
 	Command  string `json:",omitempty"` // shell command that fixes or diagnoses the problem
+	// TreeText replaces Text for a <service>, unless it is empty.
+	TreeText string `json:"-"`
 }
 
 // Problems is the result for one VM. An empty list means that the VM is ready.

@@ -24,7 +24,7 @@ func (c *vmCheck) service(ctx context.Context) {
 		return
 	}
 	for _, text := range r.Missing {
-		c.note(&Problem{whole, cluster.StartBlocker, SoftwareCheck, text, ""})
+		c.note(&Problem{Need: whole, Severity: cluster.StartBlocker, Check: SoftwareCheck, Text: text, Command: ""})
 	}
 	for _, text := range r.Obstacles {
 		c.add(whole, cluster.StartBlocker, "ccs --lsservices", "%s", text)

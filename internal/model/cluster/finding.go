@@ -14,6 +14,7 @@ type Finding struct {
 	Check    string `json:"check"`             // the check that produced the finding
 	Text     string `json:"text"`              // one sentence
 	Command  string `json:"command,omitempty"` // a command that fixes the problem or shows details
+	Peer     string `json:"peer,omitempty"`    // the other node that the finding is about
 	// Alarm and Action are set if the finding is an alarm: its code, and what to do.
 	Alarm  string `json:"alarm,omitempty"`
 	Action string `json:"action,omitempty"`

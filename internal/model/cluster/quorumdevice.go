@@ -48,6 +48,8 @@ type DiskStatus struct {
 	// Unused is set if the disk has never worked on this node. The node then computes quorum as with
 	// two_node.
 	Unused bool `json:"unused,omitempty"`
+	// Blocking is set if the device's problem is that its storage blocks after the death of a node.
+	Blocking bool `json:"blocking,omitempty"`
 	// Witness is set if the disk is the witness of a pair.
 	Witness bool `json:"witness,omitempty"`
 }

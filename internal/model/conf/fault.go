@@ -36,6 +36,8 @@ type Fault struct {
 	Column   int // 1-based, in characters
 	Message  string
 	Severity Severity
+	// Interim is set for a warning that a correct series of changes passes through.
+	Interim bool
 }
 
 // Position returns the position, such as "cluster.conf:12:9".

@@ -72,7 +72,8 @@ func (r *reader) checkAntiAffinity(c *Config, elements map[string]*etree.Element
 		case rule.Group == "" && rule.Strict:
 			r.warn(elements[name], "anti_affinity_strict", "anti_affinity_strict of %s has no effect without anti_affinity", name)
 		case rule.Group != "" && members[rule.Group] == 1:
-			r.warn(elements[name], "anti_affinity", "%s is the "+LoneMember+" %q; check the spelling", name, rule.Group)
+			r.warn(elements[name], "anti_affinity", "%s is the only member of anti-affinity group %q; check the spelling", name, rule.Group)
+			r.faults[len(r.faults)-1].Interim = true // every group begins like that
 		case rule.Strict && members[rule.Group] > len(c.Nodes):
 			r.warn(elements[name], "anti_affinity_strict", "strict anti-affinity group %q has %d services for %s, so they cannot all run",
 				rule.Group, members[rule.Group], cluster.Plural(len(c.Nodes), "node"))
@@ -93,6 +94,3 @@ func (p Placement) reserveText() string {
 	}
 	return strconv.Itoa(int(*p.Reserve))
 }
-
-// LoneMember is part of the warning about a group with one member. Every group begins like that.
-const LoneMember = "only member of anti-affinity group"
