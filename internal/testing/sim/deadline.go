@@ -15,8 +15,11 @@ import (
 // back, an agent other than fence_watchdog runs, or the status reports why fencing fails. A fault, and any other
 // change of the members or of cluster.conf, cancels the deadline.
 
-// deadlineSlack covers the rounding to seconds, and an inquiry or the start of fence_watchdog. It is in milliseconds.
-const deadlineSlack = 7000
+// The times are in milliseconds.
+const (
+	deadlineSlack = 7000   // covers the rounding to seconds, and the start of fence_watchdog
+	slowInquiry   = 30_000 // precedes a round at startup, when the status no longer shows a wait
+)
 
 var shownDeadline = regexp.MustCompile(`waits at most until (\S+);`)
 
@@ -67,7 +70,11 @@ func (s *Sim) checkDeadline(p *process, f cluster.Fencing, w shownWait) {
 			s.trace(p.h.ID, "log: status of node %d: %s", f.Node, f.Waiting)
 		}
 	}
-	if w.until != 0 && s.now > w.until+deadlineSlack {
+	slack := int64(deadlineSlack)
+	if f.Waiting == "" {
+		slack += slowInquiry
+	}
+	if w.until != 0 && s.now > w.until+slack {
 		s.fail("deadline", "node %d still waits for node %d, %d s after the time that it has shown: %s", p.h.ID, f.Node, (s.now-w.until)/1000, w.text)
 	}
 	p.shownWaits[f.Node] = w

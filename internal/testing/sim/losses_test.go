@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// losses has the faults of each row of the table in docs/failures.md, with their times. The VM runs on node2.
+// losses has the faults of each row of the table in docs/failures.md, with their times. Each node runs a VM.
 // ALL stands for all nodes, and REST for all but node2.
 var losses = map[string]string{
 	"A guest's QEMU":                       "0 crash vm:a",
@@ -36,35 +36,53 @@ var losses = map[string]string{
 	"All power, for 5 minutes":             "0 down ALL; 300000 up ALL",
 }
 
-// guestFate plays a loss on the file of ccs --setup. It returns what happens to the guest, in the table's words, and
-// after how many seconds.
-func guestFate(t *testing.T, nodes int, loss string, seed uint64) (fate string, seconds int64) {
+// fates are the table's words for what happens to a guest, from the best to the worst.
+var fates = []string{"Keep running", "Migrate", "Restart", "Switched off"}
+
+// fate is what happens to a guest, and after how many seconds.
+type fate struct {
+	what    string
+	seconds int64
+}
+
+// guestFates plays a loss on the file of ccs --setup, and returns the fates of the guests that fare worst. It leaves
+// out the guests of other hosts that lose power without node2.
+func guestFates(t *testing.T, nodes int, loss string, seed uint64) []fate {
 	const began, observed = 200_000, 400_000
-	p := &Schedule{Seed: seed, settings: defaultSettings(nodes, 1, "/witness")}
+	p := &Schedule{Seed: seed, settings: defaultSettings(nodes, nodes, "/witness")}
 	rest := strings.Join([]string{"node1", "node3"}[:nodes-1], " ")
 	lines := strings.Split(strings.NewReplacer("ALL", rest+" node2", "REST", rest).Replace(loss), "; ")
 	lines = slices.DeleteFunc(lines, func(l string) bool { return nodes > 2 && strings.Contains(l, "witness") })
-	for _, at := range []int64{20_000, 40_000, 60_000} { // the simulation withdraws some requests
-		p.add(at, "migrate vm:a on node2")
+	homes := []cluster.NodeID{2, 1, 3}[:nodes]
+	for i, home := range homes {
+		for _, at := range []int64{20_000, 40_000, 60_000} { // the simulation withdraws some requests
+			p.add(at, fmt.Sprintf("migrate vm:%s on node%d", allVMs[i], home))
+		}
 	}
 	p.addLines(late(lines, began))
 	p.add(began+observed, "brief")
-	fate, arrival := "Keep running", "Restart"
+	all, arrivals := slices.Repeat([]fate{{what: "Keep running"}}, nodes), slices.Repeat([]string{"Restart"}, nodes)
 	err := p.Run(func(at int64, node cluster.NodeID, what string) {
-		switch {
-		case at < began || at >= began+observed || fate == arrival:
-		case strings.HasPrefix(what, "begins: migrate"):
-			arrival = "Migrate"
-		case what == "machine a runs":
-			fate, seconds = arrival, (at-began)/1000
-		case what == "machine a ends" || what == "loses power" && node == 2:
-			fate, seconds = "Switched off", (at-began)/1000
+		for i, vm := range allVMs[:nodes] {
+			switch {
+			case at < began || at >= began+observed || all[i].what == arrivals[i]:
+			case strings.HasPrefix(what, "begins: migrate vm:"+vm):
+				arrivals[i] = "Migrate"
+			case what == "machine "+vm+" runs":
+				all[i] = fate{arrivals[i], (at - began) / 1000}
+			case what == "machine "+vm+" ends" || what == "loses power" && node == homes[i]:
+				all[i] = fate{"Switched off", (at - began) / 1000}
+			}
 		}
 	})
 	if err != nil {
 		t.Error(err)
 	}
-	return fate, seconds
+	if strings.Contains(loss, "down REST") || strings.Contains(loss, "down node1") {
+		return all[:1]
+	}
+	worst := slices.MaxFunc(all, func(a, b fate) int { return slices.Index(fates, a.what) - slices.Index(fates, b.what) })
+	return slices.DeleteFunc(all, func(f fate) bool { return f.what != worst.what })
 }
 
 // TestLosses checks each cell of the table: its first words, and its range of seconds.
@@ -83,12 +101,13 @@ func TestLosses(t *testing.T) {
 		}
 		for i, cell := range row[2:] {
 			for seed := uint64(1); seed <= max(1, *timings) && cell != "–"; seed++ {
-				fate, seconds := guestFate(t, 2+i, losses[row[1]], seed)
 				var least, most int64
 				_, after, _ := strings.Cut(cell, " after ")
 				_, _ = fmt.Sscanf(after, "%d–%d s", &least, &most) // a guest that keeps running has no time
-				if !strings.HasPrefix(cell, fate) || seconds < least || seconds > most {
-					t.Errorf("%s, %d nodes: %s after %d s; the table says %q", row[1], 2+i, fate, seconds, cell)
+				for _, f := range guestFates(t, 2+i, losses[row[1]], seed) {
+					if !strings.HasPrefix(cell, f.what) || f.seconds < least || f.seconds > most {
+						t.Errorf("%s, %d nodes: %s after %d s; the table says %q", row[1], 2+i, f.what, f.seconds, cell)
+					}
 				}
 			}
 		}

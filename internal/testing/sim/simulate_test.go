@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,14 +16,20 @@ import (
 
 // TestKept plays what once went wrong. Below a file's first line may stand what must happen
 // (`# wants: TEXT`) or must not (`# never: TEXT`), as -play shows it. The texts of all
-// `# then: TEXT` lines must occur in their order.
+// `# then: TEXT` lines must occur in their order. A schedule needs a `wants` or `then` line, or a mutant, because
+// it would otherwise pass when a change of timing keeps it from its situation.
 func TestKept(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no schedules: %v", err)
 	}
+	finders := mutantFinders(t)
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			if text, _ := os.ReadFile(file); !reachAssertion.Match(text) && !finders[strings.TrimSuffix(filepath.Base(file), ".txt")] {
+				t.Error(`the schedule has no "# wants:" or "# then:" line, and no mutant is "Found by: kept" it`)
+			}
 			playKept(t, file, read(t, file))
 			for seed := range *timings {
 				t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
@@ -33,6 +40,27 @@ func TestKept(t *testing.T) {
 			}
 		})
 	}
+}
+
+var (
+	reachAssertion = regexp.MustCompile(`(?m)^# (wants|then): \S`)
+	foundByKept    = regexp.MustCompile(`(?m)^Found by: kept (\S+)`)
+)
+
+// mutantFinders returns the names of the kept schedules that find a mutant.
+func mutantFinders(t *testing.T) map[string]bool {
+	patches, _ := filepath.Glob("testdata/planted/*.patch")
+	names := map[string]bool{}
+	for _, patch := range patches {
+		text, _ := os.ReadFile(patch)
+		if found := foundByKept.FindSubmatch(text); found != nil {
+			names[string(found[1])] = true
+			if _, err := os.Stat("testdata/" + string(found[1]) + ".txt"); err != nil {
+				t.Errorf("%s names a missing schedule: %v", patch, err)
+			}
+		}
+	}
+	return names
 }
 
 var timings = flag.Uint64("timings", 0, "also run each kept schedule with this many other seeds")
