@@ -69,7 +69,11 @@ var (
 	blank = regexp.MustCompile(`\s+|-{3,}`)
 )
 
+// loose removes what differs from a line. A line that is only a number is a count or an exit status, and stays.
 func loose(line string) string {
+	if line = strings.TrimSpace(line); strings.Trim(line, "0123456789") == "" {
+		return line
+	}
 	return strings.TrimSpace(blank.ReplaceAllString(vary.ReplaceAllString(line, "0"), " "))
 }
 

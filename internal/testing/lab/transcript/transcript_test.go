@@ -50,6 +50,8 @@ func TestMatches(t *testing.T) {
 	}{
 		{"numbers, dates and blanks", []string{"at Mon Nov 23 05:30:00 2026 1  Online"}, []string{"at Fri Dec 18 00:01:00 2026 12 Online  "}, true},
 		{"how long it took", []string{"06:07:53 0.7s enable"}, []string{"06:17:21 12.5s enable"}, true},
+		{"the same count", []string{"2"}, []string{" 2"}, true},
+		{"another count", []string{"2"}, []string{"0"}, false},
 		{"another word", []string{"vm1 started"}, []string{"vm1 stopped"}, false},
 		{"another host", []string{"vm1 host1"}, []string{"vm1 host2"}, false},
 		{"a line too many", []string{"a"}, []string{"a", "b"}, false},
