@@ -31,22 +31,6 @@ func (e AgentChanged) String() string {
 	return fmt.Sprintf("agent of %s on %d: %s", e.Service, e.Node, e.State)
 }
 
-// applyGuests is Manager.apply for the reports about what the guests do.
-func (m *Manager) applyGuests(ev Event) {
-	switch ev := ev.(type) {
-	case Impaired:
-		m.impaired(ev)
-	case LoadSampled:
-		m.loadSampled(ev)
-	case GuestReady:
-		m.guestReady(ev)
-	case AgentChanged:
-		if s := m.Services[ev.Service]; s != nil && s.startedOn(ev.Node) && s.LastOp == ev.Op {
-			s.Agent = ev.State
-		}
-	}
-}
-
 // needsPings reports whether the owner pings the guest agent. For ready="agent", it only looks for the channel.
 func (s *service) needsPings() bool {
 	g := s.guest()

@@ -269,16 +269,6 @@ func (m *Manager) apply(ev Event) {
 		m.storeTestResults(ev)
 	case Elapsed:
 		m.elapsed(ev)
-	default:
-		m.applyStored(ev)
-		m.applyOtherTools(ev)
-		m.applyGuests(ev)
-	}
-}
-
-// applyStored is Manager.apply for the events about the durable state.
-func (m *Manager) applyStored(ev Event) {
-	switch ev := ev.(type) {
 	case IntentStored:
 		m.intentStored(ev)
 	case StoreFailed:
@@ -287,12 +277,6 @@ func (m *Manager) applyStored(ev Event) {
 		m.diskEpochRead(ev)
 	case OutageAccepted:
 		m.outageAccepted(ev)
-	}
-}
-
-// applyOtherTools is Manager.apply for the events of holds, disk moves and the start guard.
-func (m *Manager) applyOtherTools(ev Event) {
-	switch ev := ev.(type) {
 	case HoldChanged:
 		m.holdChanged(ev)
 	case BusyChanged:
@@ -305,6 +289,16 @@ func (m *Manager) applyOtherTools(ev Event) {
 		m.noted(ev)
 	case DevicesReplaced:
 		m.devicesReplaced(ev)
+	case Impaired:
+		m.impaired(ev)
+	case LoadSampled:
+		m.loadSampled(ev)
+	case GuestReady:
+		m.guestReady(ev)
+	case AgentChanged:
+		if s := m.Services[ev.Service]; s != nil && s.startedOn(ev.Node) && s.LastOp == ev.Op {
+			s.Agent = ev.State
+		}
 	}
 }
 

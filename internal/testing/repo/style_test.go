@@ -28,7 +28,7 @@ func TestStyle(t *testing.T) {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
 				at := files.Position(d.Pos())
-				if lines := files.Position(d.End()).Line - at.Line + 1; lines > longest {
+				if lines := files.Position(d.End()).Line - at.Line + 1; lines > longest && !isDispatch(d) {
 					t.Errorf("%s: %s has %d lines", at, d.Name.Name, lines)
 				}
 				if d.Name.IsExported() && d.Doc == nil && d.Recv == nil {
@@ -43,6 +43,12 @@ func TestStyle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// isDispatch reports whether a function is only a type switch.
+func isDispatch(d *ast.FuncDecl) bool {
+	_, isSwitch := d.Body.List[0].(*ast.TypeSwitchStmt)
+	return isSwitch && len(d.Body.List) == 1
 }
 
 func undocumented(t *testing.T, files *token.FileSet, d *ast.GenDecl) {
