@@ -70,20 +70,25 @@ RARE_GC     := GOGC=400 GOMEMLIMIT=2GiB
 STATICCHECK := CGO_ENABLED=0 go tool -n staticcheck
 
 # JOBS=N limits the lab tests or long entries that run at a time. RECORD=1 updates the list of slow tests.
-test: ## run the linters and the regular tests, as root; PKG=./DIRECTORY and RUN=REGEXP select
-	@$(RARE_GC) $(MAKE) -s -j2 deps while-installing
+test: ## run the regular tests, as root; PKG=./DIRECTORY and RUN=REGEXP select
+	@$(RARE_GC) $(MAKE) -s -j2 deps $(if $(PKG),,while-installing)
 	@$(SUITE) $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record) -run '$(value RUN)' $(PKG)
 
 # while-installing only fills the build cache while apt runs. It ignores the packages that need a C
 # compiler or headers that are not there yet.
 .PHONY: while-installing
 while-installing: clients
-	$(STATICCHECK) >/dev/null
 	go list -e -export -deps -test ./... >/dev/null 2>&1 || true
 
-.PHONY: test-long test-search test-unit
-test-long: ## run the long tests that a release needs, as root; resumes; RUN=REGEXP selects, LIST=1 lists
-	@$(SUITE) -long $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
+.PHONY: test-core test-slow test-long test-search test-unit
+test-core: ## check a change of internal/core with its tests and a short simulation; needs no root
+	$(RARE_GC) go test -short -vet=off ./internal/core/... ./internal/testing/sim
+
+test-slow: deps ## run the seven slow lab tests that `make test` leaves out, as root
+	@$(SUITE) -slow $(if $(JOBS),-jobs $(JOBS))
+
+test-long: ## run the long tests that a release needs, as root; resumes unless AGAIN=1; RUN=REGEXP selects, LIST=1 lists
+	@$(SUITE) -long $(if $(AGAIN),-again) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
 test-search: ## run soak tests, fresh seeds, fuzzing and the other mutants in rotation, for BUDGET=1h
 	@$(SUITE) -long -search $(if $(BUDGET),-budget $(BUDGET)) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'

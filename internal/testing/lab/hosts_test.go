@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,10 @@ import (
 var keepLogs = flag.Bool("keep-logs", false, "keep the logs of the hosts after a test has passed")
 
 func TestMain(m *testing.M) {
+	if os.Geteuid() != 0 || slices.Contains(os.Args, "-test.short=true") {
+		fmt.Fprintln(os.Stderr, "skipped: the lab needs root, and does not run with -short") // `make test` then finds no tests
+		return
+	}
 	Enter()
 	os.Exit(m.Run())
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestUpgrade upgrades two hosts from the previous release to this one, one after the
@@ -108,7 +110,7 @@ func previousCmand(t *testing.T) string {
 	dir := t.TempDir()
 	out, err := exec.Command("../../../testdata/previous/checkout", dir).CombinedOutput()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok && failed.ExitCode() == 3 {
-		t.Skip(string(out))
+		t.Skip(prereq.NoHistory + string(out))
 	} else if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -1,5 +1,5 @@
 // Package prereq lets a test declare its tier and what it needs from the host. A missing
-// prerequisite fails `make test`, but only skips the test in `make test-unit`, which passes -short.
+// prerequisite skips the test. That passes in `go test`, but fails `make test` and the long tier.
 //
 // `make test-long` finds its tests by their calls of [Long], [InLongTier] and [ByTier]. These
 // calls must therefore stand in the Test function itself, not in a helper.
@@ -16,6 +16,10 @@ const LongVariable = "FANGNETZ_LONG"
 
 // LongReason is the message with which [Long] skips a test.
 const LongReason = "make test-long runs this test"
+
+// NoHistory begins the message of a test that skips because the checkout lacks the previous release. `make test`
+// accepts that, so that it also works in an unpacked archive.
+const NoHistory = "the previous release is missing: "
 
 // Long marks a test or subtest that runs only in the long tier.
 func Long(t testing.TB) {
@@ -40,14 +44,19 @@ func ByTier[T any](short, full T) T {
 func Programs(t testing.TB, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		_, err := exec.LookPath(name)
-		if err != nil && testing.Short() {
-			t.Skipf("%s is not installed", name)
-		}
-		if err != nil {
-			t.Fatalf("%s is not installed; run make deps", name)
+		if _, err := exec.LookPath(name); err != nil {
+			missing(t, name+" is not installed; run make deps")
 		}
 	}
+}
+
+// missing fails in the long tier, whose runner would overlook a skipped subtest.
+func missing(t testing.TB, why string) {
+	t.Helper()
+	if InLongTier() {
+		t.Fatal(why)
+	}
+	t.Skip(why)
 }
 
 // System marks a test that needs root or starts daemons. It never runs with -short.
@@ -57,6 +66,6 @@ func System(t testing.TB) {
 		t.Skip("needs root or a daemon; make test runs it")
 	}
 	if os.Geteuid() != 0 {
-		t.Fatal("this test needs root; -short skips it")
+		missing(t, "needs root")
 	}
 }

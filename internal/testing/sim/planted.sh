@@ -33,7 +33,7 @@ simulate() { (cd "$sim" && "$work/test" "$@") >"$work/out" 2>&1; }
 # kept runs the kept schedules that match $1.
 kept() {
 	! simulate -test.run "^TestKept\$/$1" -test.failfast &&
-		echo "kept $(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out")"
+		echo "kept $(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out" | head -1)"
 }
 
 # unit runs the tests of package $1 that match $2. A test finds the mutant only if it passes without it.
@@ -85,7 +85,6 @@ for patch in "$@"; do
 		status=1
 	elif found=$(find_mutant); then
 		report "$found"
-		# The long tier looks for this text: it knows only the inputs of the finder that the patch names.
 		echo "$name: update its \"Found by\" line" >&2
 	else
 		report "NOT FOUND: $(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
 
 // previous is a replica of the previous release in a process of its own.
@@ -44,7 +45,7 @@ func buildPrevious(t *testing.T) string {
 	dir := t.TempDir()
 	out, err := exec.Command("../../../testdata/previous/checkout", dir).CombinedOutput()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok && failed.ExitCode() == 3 {
-		t.Skip(string(out))
+		t.Skip(prereq.NoHistory + string(out))
 	} else if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

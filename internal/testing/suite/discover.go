@@ -25,7 +25,7 @@ func discover(tree fs.FS) (long, fuzz []goFunc, err error) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (d.Name() == "testdata" || isGenerated(name)):
+		case d.IsDir() && (slices.Contains([]string{"testdata", "bin", "dist"}, d.Name()) || name != "." && strings.HasPrefix(name, ".")):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, ".go"):
 			return nil

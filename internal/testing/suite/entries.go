@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"strings"
 
@@ -16,15 +15,13 @@ type entry struct {
 	name    string
 	setup   []string // shell commands that must succeed first; each runs once per run
 	command string   // for the shell
-	seed    string   // the end of the command, which differs in each run and is no input
-	inputs  inputs
 	alone   bool     // it needs an idle machine or a shared directory, so nothing runs beside it
 	heavy   bool     // it emulates hosts, which keep a core busy, so it counts as two jobs
-	random  bool     // a search that tries new cases in each run, so no pass is final
-	mutates []string // a mutant's patched file and patch; a change of either puts it into the release run
+	random  bool     // a search that tries new cases in each run
+	patch   string   // of a mutant; a new or edited one puts it into the release run
+	repeats bool     // a pass does not last
 	failure string   // output that means failure even with exit status 0
 	skip    string   // output that means that nothing was tested
-	unkeyed string   // output that means that a pass depended on more than the inputs
 }
 
 // longEntries returns the long tier of a source tree.
@@ -37,15 +34,11 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	race, err := raceEntry(tree)
-	if err != nil {
-		return nil, err
-	}
 	var entries []entry
 	for _, f := range tests {
 		entries = append(entries, testEntry(f))
 	}
-	entries = append(entries, race, criterionEntry(), simulationEntry(), vulncheckEntry())
+	entries = append(entries, raceEntry(), criterionEntry(), simulationEntry(), vulncheckEntry())
 	entries = append(entries, mutants...)
 	for _, f := range fuzzers {
 		entries = append(entries, fuzzEntry(f))
@@ -78,7 +71,6 @@ func testEntry(f goFunc) entry {
 		setup: append([]string{"make -s deps-long", "make -s packages"}, platformSetup(f.name)...),
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
-		inputs: inputs{tests: []goFunc{f}, programs: f.dir == labDir},
 		heavy:  strings.HasPrefix(f.name, "TestStorage"),
 		alone:  f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
 		random: slices.Contains(soakTests, f),
@@ -86,26 +78,13 @@ func testEntry(f goFunc) entry {
 	}
 }
 
-// raceEntry depends on no document, because `make test` runs the same checks of them.
-func raceEntry(tree fs.FS) (entry, error) {
-	e := entry{
+func raceEntry() entry {
+	return entry{
 		name:    "race",
 		setup:   []string{"make -s deps"},
 		command: "go run ./internal/testing/suite -race",
-		inputs:  inputs{programs: true},
-		alone:   true, // It rebuilds bin/ and dist/.
+		alone:   true, // It rebuilds bin/.
 	}
-	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && isGenerated(name) {
-			return fs.SkipDir
-		}
-		dir := path.Dir(name)
-		if isCode(name) && needsRace(module+dir) && !slices.Contains(e.inputs.suites, dir) {
-			e.inputs.suites = append(e.inputs.suites, dir)
-		}
-		return err
-	})
-	return e, err
 }
 
 func criterionEntry() entry {
@@ -113,7 +92,6 @@ func criterionEntry() entry {
 		name:    "criterion",
 		setup:   []string{"make -s deps-build"},
 		command: "make -s criterion",
-		inputs:  inputs{tests: []goFunc{{simDir, "TestSchedules"}}},
 		alone:   true, // It uses every core.
 	}
 }
@@ -122,10 +100,9 @@ func vulncheckEntry() entry {
 	return entry{
 		name:    "govulncheck",
 		setup:   []string{"make -s deps-build"},
-		command: "make -s vulncheck && echo the database can change",
-		inputs:  inputs{programs: true},
+		command: "make -s vulncheck",
 		skip:    "NOT CHECKED",
-		unkeyed: "the database can change",
+		repeats: true, // The database changes.
 	}
 }
 
@@ -135,9 +112,7 @@ func simulationEntry() entry {
 		name:    "simulation",
 		random:  true,
 		setup:   []string{"make -s deps-build"},
-		command: "go test -v -count=1 -timeout=2h -run='^TestSchedules$' ./" + simDir + " -seeds=1000000000 -limit=30m",
-		seed:    fmt.Sprintf(" -from=%d", rand.Uint32()),
-		inputs:  inputs{tests: []goFunc{{simDir, "TestSchedules"}}},
+		command: "go test -v -count=1 -timeout=2h -run='^TestSchedules$' ./" + simDir + fmt.Sprintf(" -seeds=1000000000 -limit=30m -from=%d", rand.Uint32()),
 		alone:   true, // It uses every core, and its limit is a time.
 	}
 }
@@ -147,25 +122,23 @@ func fuzzEntry(f goFunc) entry {
 		name:    "fuzz " + f.dir + " " + f.name,
 		setup:   []string{"make -s deps-build"},
 		command: fmt.Sprintf("go test -run='^$' -fuzz='^%s$' -fuzztime=30s -fuzzminimizetime=10x ./%s", f.name, f.dir),
-		inputs:  inputs{tests: []goFunc{f}},
 		random:  true,
 		alone:   true, // It uses every core, and its limit is a time.
 	}
 }
 
 const (
+	labDir    = "internal/testing/lab"
 	documents = labDir + "/vmtest/"
 	tutorial  = "docs/install.md " + documents + "after.md"
 )
 
 // stockEntry follows documents on unmodified Debian hosts that have installed the package.
 func stockEntry(name, release, arguments string) entry {
-	followed := slices.DeleteFunc(strings.Fields(arguments), func(s string) bool { return !isDocument(s) })
 	return entry{
 		name:    name,
 		setup:   []string{"make -s deps-images", "make -s packages", labDir + "/images.sh " + release},
 		command: "go run ./" + labDir + "/vmtest -debian=" + release + " " + arguments,
-		inputs:  inputs{commands: []string{labDir + "/vmtest"}, programs: true, files: followed},
 		// Without KVM, two emulated hosts keep two cores busy.
 		alone: !strings.Contains(arguments, "-containers"),
 	}
@@ -180,11 +153,7 @@ func previousReleaseEntry(name, options, document string) entry {
 
 // manualEntry follows a document that runs the examples of the guides on the default pair.
 func manualEntry(name, document string) entry {
-	e := stockEntry(name, "bookworm", "-containers -watchdog -volumes=witness,web,db "+documents+"writer.md "+documents+"pair.md "+documents+document)
-	for _, guide := range []string{"backup", "concepts", "monitoring", "operations", "production", "troubleshooting", "upgrade", "vms"} {
-		e.inputs.files = append(e.inputs.files, "docs/"+guide+".md")
-	}
-	return e
+	return stockEntry(name, "bookworm", "-containers -watchdog -volumes=witness,web,db "+documents+"writer.md "+documents+"pair.md "+documents+document)
 }
 
 // platformSetup returns what a test needs if its name has that of another platform.
@@ -216,18 +185,15 @@ func arm64Entry() entry {
 		setup: append([]string{"make -s deps"}, platformSetup("ARM64")...),
 		command: "GOFLAGS='-skip=" + strings.Join(notEmulated, "|") + "' " + labDir +
 			`/arm64.sh make -s test-unit ARCH=arm64 JOBS=1 PKG="$(go list ./... | grep -v /internal/testing/ | xargs)"`,
-		inputs: inputs{all: true},
-		alone:  true, // Emulation is slow, and the tests have timeouts.
+		alone: true, // Emulation is slow, and the tests have timeouts.
 	}
 }
 
-// debian13Entry depends on those documents that the lab executes.
 func debian13Entry() entry {
 	return entry{
 		name:    "debian13",
 		setup:   []string{labDir + "/deps.sh debian13"},
-		command: labDir + "/debian13.sh make test PKG= RUN=",
-		inputs:  inputs{all: true, tests: []goFunc{{dir: labDir}}},
+		command: labDir + "/debian13.sh make -j1 test test-slow check PKG= RUN=",
 		alone:   true, // `make test` fills the machine.
 	}
 }

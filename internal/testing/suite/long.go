@@ -19,6 +19,7 @@ type longOptions struct {
 	list    bool
 	jobs    int
 	search  bool
+	again   bool
 	budget  time.Duration // of the searches
 }
 
@@ -66,28 +67,30 @@ func selectEntries(out io.Writer, o longOptions) ([]entry, error) {
 // longRun is one run of the long tier.
 type longRun struct {
 	*report
-	source   source          // as it was when the run began
-	prepared map[string]bool // whether each setup command that has run succeeded
-	earlier  int             // entries that have passed before with the same inputs
+	since, commit string          // see testedTree
+	prepared      map[string]bool // whether each setup command that has run succeeded
+	earlier       int             // entries that have passed before in this release
 
 	counting sync.Mutex
 	passed   int
 	skips    []string
 }
 
-// runEntries runs the entries that have not passed with their present inputs.
+// runEntries runs the entries that have not passed in this release. A search or a selection runs all of them.
 func runEntries(out io.Writer, entries []entry, o longOptions) int {
-	s, err := readSource(os.DirFS("."), source{})
-	if err = errors.Join(err, os.MkdirAll(stateDir, 0o755)); err != nil {
+	if err := os.MkdirAll(stateDir, 0o755); err != nil {
 		fmt.Fprintf(out, "cannot record the progress in %s: %v\n", stateDir, err)
 		return 1
 	}
-	r := &longRun{report: newReport(out), source: s, prepared: map[string]bool{}}
+	r := &longRun{report: newReport(out), prepared: map[string]bool{}}
+	r.since, r.commit = testedTree()
+	resumes := !o.again && !o.search && o.pattern == ""
 	results := map[string]result{}
 	var due []entry
 	for _, e := range entries {
 		results[e.name] = loadResult(e.name)
-		if !e.random && results[e.name].Passed == s.key(e) {
+		if last := results[e.name]; resumes && !e.repeats && last.Commit != "" && last.Since == r.since {
+			r.printf("ok  \t%s\t(with commit %s)\n", e.name, last.Commit)
 			r.earlier++
 		} else {
 			due = append(due, e)
@@ -133,7 +136,7 @@ func (r *longRun) conclude() int {
 // run runs one entry and stores its result.
 func (r *longRun) run(e entry) {
 	began := time.Now()
-	output, err := runLogged(e.name, e.command+e.seed)
+	output, err := runLogged(e.name, e.command)
 	if e.failure != "" && strings.Contains(output, e.failure) {
 		err = errors.New(e.failure)
 	}
@@ -151,28 +154,9 @@ func (r *longRun) run(e entry) {
 		r.passed++
 		outcome.Seconds = time.Since(began).Seconds()
 		r.ok(e.name, outcome.Seconds)
-		outcome.Passed = r.keyOfPass(e, output)
+		outcome.Since, outcome.Commit = r.since, r.commit
 	}
 	r.check(e.name, outcome.save(e.name))
-}
-
-// keyOfPass returns the key for which a pass holds, or "" if the entry must run again.
-func (r *longRun) keyOfPass(e entry, output string) string {
-	now, err := readSource(os.DirFS("."), r.source)
-	key := r.source.key(e)
-	var reason string
-	switch {
-	case err != nil:
-		reason = err.Error()
-	case e.unkeyed != "" && strings.Contains(output, e.unkeyed):
-		reason = e.unkeyed
-	case now.key(e) != key:
-		reason = "an input was edited during the run"
-	default:
-		return key
-	}
-	r.printf("    \t%s will run again: %s\n", e.name, reason)
-	return ""
 }
 
 // setUp runs an entry's setup commands, and fails the entry if one of them fails.

@@ -118,41 +118,25 @@ func TestLongTierContinuesAfterFailures(t *testing.T) {
 	wantRun(t, entries, "install broken a d e", "FAIL: 0 passed, 1 passed earlier, 4 failed, 1 skipped")
 }
 
-func TestLongTierRepeatsOnlyAfterAChangeOfInputs(t *testing.T) {
+func TestLongTierKeepsPassesUntilTheNextRelease(t *testing.T) {
 	t.Chdir(t.TempDir())
-	write(t, "p/p.go", "package p")
 	entries := []entry{
-		{name: "p/q TestA", setup: []string{traced("install", "true")}, command: traced("a", "true"), inputs: inputs{tests: []goFunc{{"p", "TestA"}}}},
-		{name: "b", command: traced("b", "test -e bin/repaired")},
+		{name: "p/q TestA", setup: []string{traced("install", "true")}, command: traced("a", "true")},
+		{name: "b", command: traced("b", "test -e repaired")},
 	}
 	wantRun(t, entries[:1], "install a", "PASS: 1 passed, 0 passed earlier")
-	wantRun(t, entries, "b", "FAIL: 0 passed, 1 passed earlier")
-	write(t, "bin/repaired", "")
-	write(t, "p/testdata/fuzz/FuzzP/input", "")
+	if out := wantRun(t, entries, "b", "FAIL: 0 passed, 1 passed earlier"); !strings.Contains(out, "p/q TestA\t(with commit ") {
+		t.Errorf("want the commit of the earlier pass in:\n%s", out)
+	}
+	write(t, "repaired", "")
 	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
-	write(t, "CHANGELOG.md", "news")
 	wantRun(t, entries, "", "PASS: 0 passed, 2 passed earlier")
-	write(t, "p/p.go", "no longer Go")
-	wantRun(t, entries, "install a", "PASS: 1 passed, 1 passed earlier")
-	entries[1].command += " # with another flag"
-	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
+	wantRunWith(t, longOptions{jobs: 1, pattern: "b"}, entries[1:], "b", "PASS: 1 passed")
+	wantRunWith(t, longOptions{jobs: 1, again: true}, entries[1:], "b", "PASS: 1 passed")
 	write(t, stateFile("b", ".json"), "{")
 	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
-}
-
-func TestPassByAnotherFinderIsNotRecorded(t *testing.T) {
-	t.Chdir(t.TempDir())
-	entries := []entry{{name: "a", command: traced("a", "echo other | tr o O"), unkeyed: "Other"}}
-	for range 2 {
-		wantRun(t, entries, "a", "PASS: 1 passed")
-	}
-}
-
-func TestPassOnAnEditedTreeIsNotRecorded(t *testing.T) {
-	t.Chdir(t.TempDir())
-	entries := []entry{{name: "a", command: traced("a", "echo edited >go.mod")}}
-	for range 2 {
-		write(t, "go.mod", "original")
-		wantRun(t, entries, "a", "PASS: 1 passed")
-	}
+	entries[1].repeats = true
+	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
+	write(t, previousCommit, "another")
+	wantRun(t, entries[:1], "install a", "PASS: 1 passed, 0 passed earlier")
 }

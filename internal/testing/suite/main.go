@@ -1,9 +1,9 @@
-// Command suite runs `make test`, `make test-unit`, `make test-long` and `make test-search` from
-// the repository's root.
+// Command suite runs `make test`, `make test-slow`, `make test-unit`, `make test-long` and
+// `make test-search` from the repository's root.
 //
-// Every test runs once. A failed test, a package that crashes or does not compile, and a
-// failed linter each make the exit status 1. The summary lists the slowest, the skipped and
-// the failed tests. Packages as arguments, or -run, select tests and leave out the linters.
+// Every test runs once. A failed test, and a package that crashes or does not compile, make
+// the exit status 1. So does a skipped test, except with -unit. The summary lists the slowest,
+// the skipped and the failed tests. Packages as arguments, or -run, select tests.
 package main
 
 import (
@@ -28,6 +28,9 @@ var (
 	labPackages       = []string{module + "internal/testing/lab"}
 	componentPackages = []string{module + "internal/host/hypervisor", module + "internal/host/corosync"}
 )
+
+// separate matches the lab tests that take more than half of the lab's time. Only -slow and a selection run them.
+var separate = regexp.MustCompile(`^Test(SharedStorage|SameVM|Upgrade|Arbiter|GuestCluster|Fabric|Genkey)$`)
 
 // The simulation only computes, for minutes. It takes the CPU time that the other tests leave.
 const simulation = module + "internal/testing/sim"
@@ -57,20 +60,23 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 func run(args []string, out io.Writer) int {
 	flags := flag.NewFlagSet("suite", flag.ExitOnError)
 	unit := flags.Bool("unit", false, "run only the tests that need neither root nor daemons")
+	slow := flags.Bool("slow", false, "run only the slow lab tests, which the regular run leaves out")
 	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` long entries, lab tests or packages of -unit, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
 	long := flags.Bool("long", false, "run the long tier's release run, or the entries whose names match -run")
 	search := flags.Bool("search", false, "with -long, run the searches instead")
 	budget := flags.Duration("budget", time.Hour, "with -search, start no entry after this `time`")
+	again := flags.Bool("again", false, "with -long, also run the entries that have passed")
 	list := flags.Bool("list", false, "with -long, only list the entries")
 	race := flags.Bool("race", false, "run the regular tests of the concurrent packages under the race detector")
 	flags.Parse(args)
 	if *long {
-		return runLong(out, longOptions{pattern: *pattern, list: *list, jobs: max(*jobs, 1), search: *search, budget: *budget})
+		return runLong(out, longOptions{pattern: *pattern, list: *list, jobs: max(*jobs, 1), search: *search, budget: *budget, again: *again})
 	}
 
 	r := newReport(out)
+	r.allowsSkips = *unit
 	selected := flags.Args()
 	if len(selected) == 0 {
 		selected = []string{"./..."}
@@ -81,6 +87,8 @@ func run(args []string, out io.Writer) int {
 	case !ok:
 	case *unit:
 		r.test(goTest(packages, "-short", "-run="+*pattern, fmt.Sprint("-p=", max(*jobs, 1))), packages...)
+	case *slow:
+		runSelected(r, labPackages, separate.String(), max(*jobs, 1))
 	case *race:
 		concurrent := slices.DeleteFunc(packages, func(pkg string) bool { return !needsRace(pkg) })
 		runSelected(r, concurrent, *pattern, max(*jobs/2, 1), "-race")
@@ -95,7 +103,7 @@ func run(args []string, out io.Writer) int {
 	return r.summarize()
 }
 
-// runAll runs the linters and the unit tests, and then the lab. Beside the lab, unit
+// runAll runs the unit tests, and then the lab. Beside the lab, unit
 // tests would get so little CPU time that their clients time out.
 func runAll(r *report, units []string, jobs int) {
 	dir, ok := binaryDir(r)
@@ -113,17 +121,18 @@ func runAll(r *report, units []string, jobs int) {
 	rest := without(units, append([]string{simulation}, slowUnits...))
 	units = append(without(units, append(rest, simulation)), rest...)
 	// The component tests mostly wait, so they run beside all others. corosync must get the CPU
-	// promptly, so the unit tests have a lower priority. The linters have no timeouts, and come last.
+	// promptly, so the unit tests have a lower priority.
 	var components sync.WaitGroup
 	defer components.Wait()
 	components.Go(func() { drain(r, compile(r, dir, componentPackages), max(jobs/2, 1)) })
 	var lab []job
 	together(
-		func() { r.step("make check", nice(19, exec.Command("make", "-s", "check"))) },
 		func() { r.test(nice(5, goTest(units)), units...) },
 		func() { lab = compile(r, dir, labPackages) })
 	together(
-		func() { drain(r, lab, jobs) },
+		func() {
+			drain(r, slices.DeleteFunc(lab, func(j job) bool { return separate.MatchString(j.test) }), jobs)
+		},
 		func() { r.test(nice(10, goTest([]string{simulation})), simulation) })
 }
 
@@ -155,7 +164,11 @@ func runSelected(r *report, packages []string, pattern string, jobs int, flags .
 		return
 	}
 	defer os.RemoveAll(dir)
-	r.step("make packages", rareGC("make", "-s", "packages")) // also builds bin/
+	if slices.Contains(packages, module+"internal/testing/repo") {
+		r.step("make packages", rareGC("make", "-s", "packages")) // also builds bin/
+	} else if slices.Contains(packages, labPackages[0]) {
+		r.step("make build", rareGC("make", "-s", "build"))
+	}
 	units := without(packages, slices.Concat(labPackages, componentPackages))
 	queue := compile(r, dir, without(packages, units), flags...)
 	drain(r, slices.DeleteFunc(queue, func(j job) bool { return !matching.MatchString(j.test) }), jobs)

@@ -14,7 +14,8 @@ const stateDir = ".test-long"
 // result is what is known of an entry's last run. Each has its own file, so an interrupted run
 // loses only the entries that were running.
 type result struct {
-	Passed  string    `json:"passed"`  // the key of the inputs with which it passed, or empty
+	Commit  string    `json:"commit"`  // with which it passed, or empty
+	Since   string    `json:"since"`   // the previous release at that time
 	Seconds float64   `json:"seconds"` // the duration of its last pass
 	Began   time.Time `json:"began"`
 }

@@ -74,9 +74,14 @@ func inPackage(pkg, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// writeSlow records the real-stack tests that took at least 30 seconds.
+// writeSlow records the real-stack tests that took at least 30 seconds. The separate tests keep their order.
 func writeSlow(timings []timing) error {
 	var text strings.Builder
+	for line := range strings.Lines(slow) {
+		if separate.MatchString(strings.Fields(line)[1]) {
+			text.WriteString(line)
+		}
+	}
 	for _, t := range longestFirst(timings) {
 		pkg, _, _ := strings.Cut(t.name, " ")
 		queued := slices.Contains(labPackages, pkg) || slices.Contains(componentPackages, pkg)

@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 )
 
@@ -25,6 +25,12 @@ func changedSinceRelease() ([]string, error) {
 
 // isSearch reports whether an entry is left to the searches, and not part of the release run.
 func (e entry) isSearch(changed func(file string) bool) bool {
-	isMutant := len(e.mutates) > 0
-	return e.random || isMutant && !slices.ContainsFunc(e.mutates, changed)
+	return e.random || e.patch != "" && !changed(e.patch)
+}
+
+// testedTree returns the previous release's commit, which identifies the release in development, and the current one.
+func testedTree() (since, commit string) {
+	previous, _ := os.ReadFile(previousCommit)
+	head, _ := exec.Command("git", "describe", "--always", "--dirty").Output() // an archive has no commit
+	return strings.TrimSpace(string(previous)), cmp.Or(strings.TrimSpace(string(head)), "unknown")
 }

@@ -10,9 +10,9 @@ import (
 
 func TestReleaseRunAndSearchesDivideTheEntries(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, file := range smallRepository() {
-		write(t, name, string(file.Data))
-	}
+	write(t, "internal/core/b/b.go", "package b")
+	write(t, plantedDir+"/one.patch", "+++ b/internal/core/b/b.go\n")
+	write(t, plantedDir+"/two.patch", "+++ b/internal/core/b/b.go\n")
 	write(t, labDir+"/soak_test.go", "package p\nfunc TestSoak() { prereq.Long(t) }\nfunc FuzzX() {}")
 	list := func(args ...string) []string {
 		var out strings.Builder
@@ -23,7 +23,7 @@ func TestReleaseRunAndSearchesDivideTheEntries(t *testing.T) {
 		t.Errorf("without history, the release run is %q; want every mutant", got)
 	}
 	const release = "git init -q && git add . && git -c user.name=t -c user.email=t@example.com commit -qm release && " +
-		"mkdir -p testdata/previous && git rev-parse HEAD >" + previousCommit + " && echo >>internal/core/b/b.go"
+		"mkdir -p testdata/previous && git rev-parse HEAD >" + previousCommit + " && echo >>internal/core/b/b.go && echo >>" + plantedDir + "/one.patch"
 	if out, err := exec.Command("sh", "-c", release).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -48,6 +48,6 @@ func TestSearchesResumeInRotation(t *testing.T) {
 	wantRunWith(t, brief, entries, "a", "PASS: 1 passed")
 	wantRunWith(t, brief, entries, "b", "FAIL: 0 passed")
 	wantRunWith(t, brief, entries, "c", "PASS: 1 passed")
-	wantRunWith(t, brief, entries, "a", "PASS: 1 passed, 1 passed earlier")
-	wantRunWith(t, longOptions{jobs: 1, search: true, budget: time.Hour}, entries, "b a", "FAIL: 1 passed, 1 passed earlier")
+	wantRunWith(t, brief, entries, "a", "PASS: 1 passed")
+	wantRunWith(t, longOptions{jobs: 1, search: true, budget: time.Hour}, entries, "b c a", "FAIL: 2 passed")
 }

@@ -16,7 +16,8 @@ import (
 
 // report prints results as they arrive from concurrent commands, and keeps them for the summary.
 type report struct {
-	began time.Time
+	began       time.Time
+	allowsSkips bool
 
 	mu      sync.Mutex
 	out     io.Writer
@@ -99,17 +100,20 @@ func (r *report) summarize() int {
 	}
 	long := r.skipped[prereq.LongReason]
 	delete(r.skipped, prereq.LongReason)
-	skipped := 0
+	skipped, missing := 0, false
 	for _, reason := range slices.Sorted(maps.Keys(r.skipped)) {
 		r.list("Skipped ("+reason+")", r.skipped[reason])
 		skipped += len(r.skipped[reason])
+		missing = missing || !r.allowsSkips && !strings.HasPrefix(reason, prereq.NoHistory)
 	}
 	if len(long) > 0 {
 		r.printf("\nmake test-long runs %d more tests.\n", len(long))
 	}
 	verdict, status := "PASS", 0
-	if len(r.failed) > 0 || len(r.timings) == 0 {
+	if len(r.failed) > 0 {
 		r.list("Failed", r.failed)
+	}
+	if len(r.failed) > 0 || len(r.timings) == 0 || missing {
 		verdict, status = "FAIL", 1
 	}
 	r.printf("\n%s: %d tests ran, %d skipped, in %s\n", verdict, len(r.timings), skipped, r.elapsed())

@@ -36,7 +36,7 @@ func TestAnyFaultFailsTheRun(t *testing.T) {
 		"compile":  "undefined: x",
 		"empty":    "no tests found",
 		"list":     "Failed:\n  go list",
-		"check":    "Failed:\n  make check",
+		"skip":     "Skipped (needs root):\n  fangnetz/internal/api/wire TestDisk\n",
 		"packages": "Failed:\n  make packages",
 	} {
 		t.Run(fault, func(t *testing.T) {
@@ -55,9 +55,9 @@ func TestSummary(t *testing.T) {
 	status, out, _ := stubbed(t, "")
 	for _, want := range []string{
 		"Slowest tests:\n   42.0s  fangnetz/internal/",
-		"Skipped (no corpus):\n  fangnetz/internal/api/wire TestCorpus\n",
+		"Skipped (the previous release is missing: shallow):\n  fangnetz/internal/api/wire TestPrevious\n",
 		"make test-long runs 3 more tests",
-		"PASS: 15 tests ran, 3 skipped",
+		"PASS: 17 tests ran, 3 skipped",
 	} {
 		if status != 0 || !strings.Contains(out, want) {
 			t.Errorf("exit status %d; want 0 and %q in:\n%s", status, want, out)
@@ -65,10 +65,10 @@ func TestSummary(t *testing.T) {
 	}
 }
 
-func TestLintersAndUnitTestsComeFirst(t *testing.T) {
+func TestUnitTestsComeFirst(t *testing.T) {
 	_, _, calls := stubbed(t, "")
 	before, _, _ := strings.Cut(calls, "start fangnetz/internal/testing/lab")
-	for _, want := range []string{"make check", "units fangnetz/internal/model/conf", "units fangnetz/internal/api/wire"} {
+	for _, want := range []string{"units fangnetz/internal/model/conf", "units fangnetz/internal/api/wire"} {
 		if !strings.Contains(before, want) {
 			t.Errorf("want %q before the first lab test in:\n%s", want, calls)
 		}
@@ -111,16 +111,28 @@ func TestQueueIsBoundedAndStartsWithSlowTests(t *testing.T) {
 	}
 }
 
-func TestUnitRunsNoQueueAndNoLinter(t *testing.T) {
-	if status, out, calls := stubbed(t, "check", "-unit"); status != 0 || strings.Contains(calls, "start ") || strings.Contains(out, "internal/testing/lab") {
+func TestUnitRunsNoQueueAndMaySkip(t *testing.T) {
+	if status, out, calls := stubbed(t, "skip", "-unit"); status != 0 || strings.Contains(calls, "start ") || strings.Contains(out, "internal/testing/lab") {
 		t.Errorf("exit status %d, calls %q:\n%s", status, calls, out)
 	}
 }
 
 func TestSelection(t *testing.T) {
-	status, out, calls := stubbed(t, "check", "-run", "Story|B$")
+	status, out, calls := stubbed(t, "", "-run", "Story|B$")
 	if started := strings.Count(calls, "start "); status != 0 || started != 6 || strings.Contains(calls, "TestA") {
-		t.Errorf("exit status %d; want 0, no linter, and two tests in each of three packages:\n%s%s", status, calls, out)
+		t.Errorf("exit status %d; want 0, and two tests in each of three packages:\n%s%s", status, calls, out)
+	}
+}
+
+func TestSlowTestsRunSeparately(t *testing.T) {
+	const slowTest = "start fangnetz/internal/testing/lab TestGenkey"
+	t.Run("regular", func(t *testing.T) {
+		if _, _, calls := stubbed(t, ""); strings.Contains(calls, slowTest) {
+			t.Errorf("want no slow test in:\n%s", calls)
+		}
+	})
+	if status, _, calls := stubbed(t, "packages", "-slow"); status != 0 || strings.Count(calls, "start ") != 1 || !strings.Contains(calls, slowTest) {
+		t.Errorf("exit status %d; want 0, no packages, and only the slow test in:\n%s", status, calls)
 	}
 }
 
