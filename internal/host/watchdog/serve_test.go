@@ -356,7 +356,7 @@ func TestLaterClientTakesOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.Close()
-	if got := talk(t, old, `{"v":1,"configure":{"timeout":60000000000}}`); got != `{"v":1,"armed":{"device":false,"verifies":true,"device_timeout":0,"services":true,"leases":true}}` {
+	if got := talk(t, old, `{"v":1,"configure":{"timeout":60000000000}}`); got != `{"v":1,"armed":{"device":false,"verifies":true,"device_timeout":0}}` {
 		t.Error(got)
 	}
 	configure(t, b, config, Armed{})

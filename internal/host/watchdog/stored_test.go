@@ -8,9 +8,19 @@ import (
 	"fangnetz/internal/testing/stored"
 )
 
+// releasedAnswer adds the two flags that only a cmand of release 0.6 or older reads.
+type releasedAnswer struct {
+	answer
+	Armed struct {
+		Armed
+		Services bool `json:"services"`
+		Leases   bool `json:"leases"`
+	} `json:"armed"`
+}
+
 func TestFilesOfReleases(t *testing.T) {
 	stored.Decodes[request](t, "watchdog-request.json")
-	stored.Decodes[answer](t, "watchdog-reply.json")
+	stored.Decodes[releasedAnswer](t, "watchdog-reply.json")
 	stored.EachWith(t, "leases", func(t *testing.T, dir string) {
 		l, err := OpenLeases(dir)
 		if err != nil {
