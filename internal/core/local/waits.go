@@ -26,8 +26,9 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 			s.Incident.Cause = strings.TrimSuffix(s.Incident.Cause, ".") + "; " + c.announcement(s.Name, *f)
 		}
 	}
+	proceeds := c.InStep() && c.unsaved == nil // a node that cannot write its state fences nobody
 	for i, f := range st.Fencing {
-		if v := c.victims[f.Node]; v.wait.Cause != "" && c.InStep() {
+		if v := c.victims[f.Node]; v.wait.Cause != "" && proceeds {
 			st.Fencing[i].Waiting = fmt.Sprintf("%s; the cluster waits at most until %s; if the node is off, fence_ack_manual %s ends the wait",
 				v.wait.Cause.Explain(), clockTime(v.deadline()), c.Conf().NodeName(f.Node))
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -92,7 +93,11 @@ func timeUntil(now time.Time, clock string) time.Duration {
 // hasStalledPeer reports whether a cmand in the ring is stopped, or holds its events back for a write to its disk.
 func (p *process) hasStalledPeer(h *host) bool {
 	persists := func(o *op) bool { _, ok := o.task.Action.(local.Persist); return ok }
-	return h.ring == p.h.ring && h.proc != nil && (h.proc.stalledUntil+1000 > h.s.now || slices.ContainsFunc(h.proc.tasks, persists))
+	if h.ring != p.h.ring || h.proc == nil {
+		return false
+	}
+	cannotWrite := h.How("epoch", "") != simhost.Works || h.How("store", "") != simhost.Works
+	return cannotWrite || h.proc.stalledUntil+1000 > h.s.now || slices.ContainsFunc(h.proc.tasks, persists)
 }
 
 // endShownWaits ends the waits for the victim of an agent that acts.
