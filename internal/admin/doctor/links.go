@@ -46,9 +46,9 @@ func redundancy(ctx context.Context, h *host, out *notes) error {
 	}
 	switch {
 	case len(under) == 2 && under[0].Name == under[1].Name && under[0].Info.Kind != "bond":
-		out.warn(secondLink, "both cluster links use %s; if that interface fails, this node is fenced", under[0].Name)
+		out.warn(secondLink, "both cluster links use %s; if that interface stays down, this node is fenced", under[0].Name)
 	case len(under) == 1 && len(h.Node.AltNames) == 0 && under[0].Info.Kind != "bond" && under[0].Info.Kind != "team":
-		out.advise(secondLink, "the cluster network has no redundancy; if %s, its cable or its switch fails, this node is fenced", under[0].Name)
+		out.advise(secondLink, "the cluster network has no redundancy; if %s, its cable or its switch stays down, this node is fenced", under[0].Name)
 	}
 	return nil
 }

@@ -26,8 +26,12 @@ func (w *World) carryOut(a rgmanager.Action) {
 	case rgmanager.Fence:
 		w.fences = append(w.fences, a)
 	case rgmanager.Inquire:
-		// Scenarios have no network besides the cluster's, so nothing is found out.
-		w.step(rgmanager.Inquired{Op: a.Op, About: a.About})
+		// Scenarios have no network besides the cluster's. A lost node counts as off, so that its fencing begins at once.
+		ev := rgmanager.Inquired{Op: a.Op, About: a.About}
+		if a.Outside && w.m.Spares(a.About) {
+			ev.Finding, ev.DeviceAnswers = rgmanager.FindingOff, true
+		}
+		w.step(ev)
 	case rgmanager.PowerOn:
 		// Report success, but leave the fenced node off until the scenario starts it.
 		w.step(rgmanager.PoweredOn{Op: a.Op})

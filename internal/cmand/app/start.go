@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/resource"
@@ -198,7 +199,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o := daemon.Options{
 		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
 		Self:    local.Self{RunID: rand.Text(), BootID: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime(), IgnoresKeep: n.watchdog.ignoresKeep()},
-		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Inquirer: inquirer{devices, p, me.ID}, Validate: validator(p, n.host),
+		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Inquirer: inquirer{devices, p, me.ID}, Blocks: drbd.Blocks, Validate: validator(p, n.host),
 		WatchdogKills: func() []watchdog.Kill { return watchdog.TakeKills(watchdogSocket(p)) },
 		Objections: func(ctx context.Context, next *conf.Document) []string {
 			c, _ := next.Config()

@@ -190,6 +190,7 @@ type Options struct {
 	WatchdogKills func() []watchdog.Kill
 	// Inquirer asks about an absent node before its startup fencing. It may be nil.
 	Inquirer Inquirer
+	Blocks   func(ctx context.Context, node string) bool // see Executor.Blocks
 	// Examine runs the checks of cmand doctor on this host, in a separate process. If it is nil, the request
 	// is refused.
 	Examine func(ctx context.Context) (cluster.Examination, error)
@@ -321,7 +322,7 @@ func New(o Options, config string) *Daemon {
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Log: o.Log})}
-	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Blocks: o.Blocks, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	use := newDiskTracker(o, self, d.executor.Records)
@@ -425,7 +426,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.log.Error("cmand is exiting; services keep running because maintenance mode is on", "err", err)
 	case errors.Is(err, local.ErrOverdue):
 		d.stopServices(withPowerOffCause(context.Background(), err.Error()), overdueTime)
-	case d.core.RidesOutage(d.ended):
+	case d.core.KeepsAtExit(d.ended, err):
 		d.log.Error("cmand is exiting; services keep running for the rest of outage_timeout", "err", err)
 	default:
 		d.log.Error("this node cannot continue; stopping its services", "err", err)

@@ -21,9 +21,11 @@ import (
 // Executor runs the core's tasks with the drivers, except for the tasks that write state files. It is safe
 // for concurrent use, and holds no state of its own.
 type Executor struct {
-	Fencer       Fencer
-	Network      Network  // nil in a single-node cluster
-	Inquirer     Inquirer // if nil, nothing is found out about absent nodes
+	Fencer   Fencer
+	Network  Network  // nil in a single-node cluster
+	Inquirer Inquirer // if nil, nothing is found out about absent nodes
+	// Blocks reports whether this host's writes to DRBD may be waiting for a node. It may be nil.
+	Blocks       func(ctx context.Context, node string) bool
 	EpochStore   EpochStore
 	Witness      Witness // if nil, fence_watchdog always needs its full time
 	Hypervisor   Hypervisor

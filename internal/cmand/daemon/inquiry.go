@@ -3,9 +3,11 @@ package daemon
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -23,20 +25,39 @@ const (
 	askTime = 5 * time.Second
 	// powerTime is the timeout for querying the fence devices of a node.
 	powerTime = 30 * time.Second
+	// stragglerTime is how long the other devices may take after one has said "on". A BMC can say "off" behind a PDU.
+	stragglerTime = 5 * time.Second
 )
 
 func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Config) rgmanager.Event {
 	ev := rgmanager.Inquired{Op: a.Op, About: a.About}
-	if x.Inquirer == nil {
+	patience := powerTime
+	switch {
+	case x.Inquirer == nil:
 		return ev
+	case !a.Outside:
+		asking, cancel := context.WithTimeout(ctx, askTime)
+		defer cancel()
+		ev.Finding = x.Inquirer.Ask(asking, c, a.About)
+	case x.Blocks != nil && x.Blocks(ctx, c.NodeName(a.About)):
+		// DRBD takes seconds to notice the loss, and would then wait for the whole fencing.
+		ev.Finding = rgmanager.FindingBlocks
+	case pulseOf(ctx, x.Witness).Beats: // only an "off" could add anything
+		patience = stragglerTime
 	}
-	asking, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	ev.Finding = x.Inquirer.Ask(asking, c, a.About)
+	if a.Outside {
+		ctx = fence.Periodic(ctx) // a rejected password is not sent again
+	}
 	if ev.Finding == rgmanager.FindingNone && a.Power {
-		off, answers := powerState(ctx, x.Inquirer, c, a.About)
-		if ev.DeviceAnswers = answers && a.Device; off {
+		power := askPower(ctx, x.Inquirer, c, a.About, patience)
+		ev.DeviceAnswers = power.answers && a.Device
+		if a.Outside {
+			ev.DeviceAnswers, ev.Method = power.answers || power.unknowable, power.method
+		}
+		if power.off {
 			ev.Finding = rgmanager.FindingOff
+		} else if a.Outside && pulseOf(ctx, x.Witness).Beats {
+			ev.Finding = rgmanager.FindingAlive
 		}
 	}
 	if ctx.Err() != nil {
@@ -47,25 +68,56 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 
 // PoweredOff reports whether all devices of any of a node's fence methods report that it is off.
 func PoweredOff(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID) bool {
-	off, _ := powerState(ctx, q, c, id)
-	return off
+	return askPower(ctx, q, c, id, powerTime).off
 }
 
-// powerState is like PoweredOff, and also reports whether any device has answered.
-func powerState(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID) (off, answers bool) {
+// powerState is what the devices of one fence method say, or those of all.
+type powerState struct {
+	off, answers bool
+	unknowable   bool // no agent can report a status
+	method       int  // the first one that says off, or else the first whose devices are not silent
+}
+
+// askPower asks all fence methods of a node at once, so that a dead device does not delay the others.
+func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID, patience time.Duration) powerState {
 	node := c.NodeByID(id)
 	if node == nil {
-		return false, false
+		return powerState{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	states := make([]powerState, len(node.Fence))
+	var asking sync.WaitGroup
+	for method := range states {
+		asking.Go(func() {
+			states[method] = stateOf(q.Status(ctx, c, id, method))
+			if states[method].off {
+				cancel()
+			} else if states[method].answers {
+				time.AfterFunc(stragglerTime, cancel)
+			}
+		})
+	}
+	asking.Wait()
+	if i := slices.IndexFunc(states, func(s powerState) bool { return s.off }); i >= 0 {
+		return powerState{off: true, answers: true, method: i}
+	}
+	return powerState{
+		answers:    slices.ContainsFunc(states, func(s powerState) bool { return s.answers }),
+		unknowable: !slices.ContainsFunc(states, func(s powerState) bool { return !s.unknowable }),
+		method:     max(0, slices.IndexFunc(states, func(s powerState) bool { return s.answers || s.unknowable })),
+	}
+}
+
+// stateOf sums up the devices of one method. A rejected password is an answer, because real fencing may still work.
+func stateOf(devices []cluster.DeviceState, err error) powerState {
+	if err != nil {
+		return powerState{}
 	}
 	mayBeOn := func(d cluster.DeviceState) bool { return d.On || d.NoStatus || d.Error != "" }
-	for method := range node.Fence {
-		asking, cancel := context.WithTimeout(ctx, powerTime)
-		devices, err := q.Status(asking, c, id, method)
-		cancel()
-		if err == nil && len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOn) {
-			return true, true
-		}
-		answers = answers || slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus && d.Error == "" })
+	return powerState{
+		off:        len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOn),
+		answers:    slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus && d.Error == "" || d.Rejected }),
+		unknowable: !slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus }),
 	}
-	return false, answers
 }

@@ -36,7 +36,7 @@ func (d *Daemon) loop(ctx context.Context) error {
 		case delivery, ok := <-d.o.Channel.Deliveries():
 			began = time.Now()
 			if !ok {
-				return fmt.Errorf("lost the connection to corosync: %w", d.o.Channel.Err())
+				return fmt.Errorf("%w: %w", local.ErrRingLost, d.o.Channel.Err())
 			}
 			if delivery.View != nil {
 				d.entered.note(*delivery.View, began)

@@ -36,7 +36,8 @@ func (h *healthChecks) CheckRivals(ctx context.Context, service string) error {
 }
 
 // awaitDown waits until a node has been fenced or has left the cluster. Such a node cannot
-// write to DRBD, because its own fence-peer handler fails without a quorate cmand.
+// write to DRBD, because its own fence-peer handler fails without a quorate cmand. I/O is suspended meanwhile, so
+// the node gets no time to return.
 func (d *Daemon) awaitDown(ctx context.Context, id cluster.NodeID) error {
 	changed, known := make(chan struct{}, 1), false
 	if !d.query(ctx, func() { d.watchers[changed], known = true, d.conf().NodeByID(id) != nil }) {
@@ -47,10 +48,17 @@ func (d *Daemon) awaitDown(ctx context.Context, id cluster.NodeID) error {
 		return &wire.Refusal{Code: wire.UnknownNode, Message: fmt.Sprintf("node ID %d is not another node in cluster.conf", id)}
 	}
 	for {
-		down := false
-		d.query(ctx, func() { m := d.core.Manager(); down = m != nil && m.KnownDown(id) })
+		var down, spared bool
+		d.query(ctx, func() {
+			if m := d.core.Manager(); m != nil {
+				down, spared = m.KnownDown(id), m.Spares(id)
+			}
+		})
 		if down {
 			return nil
+		}
+		if spared {
+			_ = d.requestDLMFence(ctx, id, 0) // a refusal leaves the wait as it is
 		}
 		select {
 		case <-changed:

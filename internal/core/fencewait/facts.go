@@ -7,26 +7,29 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// InquiryPause is the interval at which the members ask about a node that they do not fence.
-const InquiryPause = 10 * time.Second
-
 // linkSkew replaces timing.PortSkew without outage_timeout, unless the node is known to have power.
 const linkSkew = 10 * time.Second
 
 // Facts is all that the decision reads.
 type Facts struct {
 	Conf      *conf.Config
+	AsksFirst bool          // outage_timeout is set, and all members support the rule of grace.go
 	Majority  bool          // the online nodes are a majority of all nodes
 	SinceJoin time.Duration // since a node last joined a pair with a witness; otherwise 0
 
-	SinceLoss  time.Duration
-	HeadStart  time.Duration // of the other side of a two_node split
-	SelfFence  time.Duration // from the loss until its watchdog has acted; 0 unless a fence_watchdog method would work
-	Online     bool          // its corosync is a member
-	SeenToFail bool
-	AtStartup  bool // it was absent when the quorum formed
-	Suspected  bool // it may be running the cluster
-	Untried    bool // its first delay is running
+	SinceLoss    time.Duration
+	HeadStart    time.Duration // of the other side of a two_node split
+	SelfFence    time.Duration // from the loss until its watchdog has acted; 0 unless a fence_watchdog method would work
+	FabricWait   time.Duration // from the loss until it has ended its guests; 0 unless its first method is fabric fencing
+	Online       bool          // its corosync is a member
+	SeenToFail   bool
+	AtStartup    bool          // it was absent when the quorum formed
+	Suspected    bool          // it may be running the cluster
+	Untried      bool          // its first delay is running
+	Urgent       bool          // the members have evicted it, or their I/O waits for its fencing
+	KeepsGuests  bool          // it has announced that it uses outage_timeout
+	SilentFor    time.Duration // since Marks.Silent was set
+	WatchdogRuns bool          // a round has reached fence_watchdog
 	// WatchdogFirst is set if no other method that would work precedes fence_watchdog.
 	WatchdogFirst bool
 	Marks

@@ -57,6 +57,8 @@ func TestNext(t *testing.T) {
 		{"the network is back", DeviceAnswers, Facts{Conf: pair, SeenToFail: true, Marks: unreached}, Plan{Step: FenceLater, After: 36 * s}},
 		{"a node with power gets longer", DeviceAnswers, Facts{Conf: patient, SeenToFail: true, Untried: true}, Plan{Step: FenceLater, After: 36 * s}},
 		{"the node is back", NodeAnswers, Facts{Conf: pair, SeenToFail: true, Marks: unreached}, Plan{Step: FenceLater, After: 36 * s}},
+		{"nothing to reconsider", Reconsidered, Facts{Conf: patient, SeenToFail: true, Untried: true}, Plan{}},
+		{"no grace to end", Blocks, Facts{Conf: patient, SeenToFail: true, Untried: true}, Plan{}},
 		{"silence", NoAnswer, Facts{Conf: pair, SeenToFail: true, Marks: unreached}, Plan{Marks: unreached}},
 	} {
 		covered[c.trigger] = true
@@ -86,8 +88,8 @@ func TestWait(t *testing.T) {
 		{"post_fail_delay", Lost, Facts{Conf: patient, SeenToFail: true}, Wait{Cause: MayRejoin, For: 5 * s}},
 		{"an answer can extend it", LostAtJoin, Facts{Conf: patient, SeenToFail: true}, Wait{Cause: MayRejoin, For: (16 + 36) * s}},
 		{"post_join_delay", Absent, Facts{Conf: setup, AtStartup: true, SelfFence: 200 * s}, Wait{Cause: MayBeBooting, For: 300 * s}},
-		{"the watchdog follows", Absent, Facts{Conf: pair, AtStartup: true, SelfFence: 200 * s}, Wait{MayBeRunning, 36 * s, 200 * s}},
-		{"the watchdog is the only method", Lost, Facts{Conf: patient, SelfFence: 40 * s, WatchdogFirst: true}, Wait{MayBeRunning, 5 * s, 40 * s}},
+		{"the watchdog follows", Absent, Facts{Conf: pair, AtStartup: true, SelfFence: 200 * s}, Wait{Cause: MayBeRunning, For: 36 * s, AfterLoss: 200 * s}},
+		{"the watchdog is the only method", Lost, Facts{Conf: patient, SelfFence: 40 * s, WatchdogFirst: true}, Wait{Cause: MayBeRunning, For: 5 * s, AfterLoss: 40 * s}},
 		{"the device can answer last", LostAtStall, Facts{Conf: pair, SeenToFail: true, SelfFence: 200 * s}, Wait{Cause: Unanswered, AfterLoss: (180 + 10 + 36) * s}},
 	} {
 		got := Next(c.trigger, c.facts).Wait

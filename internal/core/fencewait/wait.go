@@ -1,6 +1,10 @@
 package fencewait
 
-import "time"
+import (
+	"time"
+
+	"fangnetz/internal/model/timing"
+)
 
 // Cause is why the members wait. It is part of the replicated state.
 type Cause string
@@ -11,6 +15,8 @@ const (
 	MayRejoin    Cause = "rejoining"
 	Unanswered   Cause = "unanswered"
 	MayBeRunning Cause = "running"
+	Alive        Cause = "alive"
+	Powered      Cause = "powered"
 )
 
 // Explain returns the cause as the status words it.
@@ -20,6 +26,8 @@ func (c Cause) Explain() string {
 		MayRejoin:    "it may be about to rejoin",
 		Unanswered:   "neither it nor its fence device answers, as in an outage of the network",
 		MayBeRunning: "it may still be running its services",
+		Alive:        "the node is alive, because it still writes to the witness",
+		Powered:      "its fence device reports it on",
 	}[c]
 }
 
@@ -29,6 +37,8 @@ type Wait struct {
 	Cause     Cause
 	For       time.Duration `json:",omitempty"` // from the decision
 	AfterLoss time.Duration `json:",omitempty"` // from the loss of the victim
+	// Grace is the time from the decision until the victim is fenced if it stays silent, or 0.
+	Grace time.Duration `json:",omitempty"`
 }
 
 // wait returns the Wait that a plan begins.
@@ -36,7 +46,7 @@ func (f Facts) wait(t Trigger, p Plan) Wait {
 	switch {
 	case p.Unreached:
 		// The last inquiry can begin just before the outage is too long, and get an answer.
-		return Wait{Cause: Unanswered, AfterLoss: max(f.SelfFence, f.longestOutage()+InquiryPause+f.rejoinDelay())}
+		return Wait{Cause: Unanswered, AfterLoss: max(f.SelfFence, f.longestOutage()+timing.InquiryPause+f.rejoinDelay())}
 	case p.Step != FenceLater || t == RoundFailed:
 		return Wait{}
 	}
@@ -58,6 +68,8 @@ func (f Facts) wait(t Trigger, p Plan) Wait {
 		w.AfterLoss = f.SelfFence
 	case w.For == 0:
 		return Wait{}
+	case !f.AtStartup:
+		w.AfterLoss = f.FabricWait
 	}
 	return w
 }

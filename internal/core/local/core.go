@@ -77,11 +77,12 @@ type Core struct {
 
 	absentSinceFence bool // this node has lost contact with the cluster since any member last began fencing; see watchAbsence
 
-	work      map[string][]*Task              // task queues, by Task.key; the first task of each is running
-	fencing   map[rgmanager.Op]*Task          // running Fence and PowerOn tasks
-	probing   *Task                           // the latest probe, running or waiting
-	polling   map[string]*Task                // tasks that are checking what runs on this node, by VM name; "" checks all services
-	inquiries map[cluster.NodeID]rgmanager.Op // running Inquire tasks, by the node that they concern
+	work      map[string][]*Task       // task queues, by Task.key; the first task of each is running
+	fencing   map[rgmanager.Op]*Task   // running Fence and PowerOn tasks
+	probing   *Task                    // the latest probe, running or waiting
+	found     []string                 // the services that the latest probe has found, except VMs that have ended since
+	polling   map[string]*Task         // tasks that are checking what runs on this node, by VM name; "" checks all services
+	inquiries map[cluster.NodeID]*Task // running Inquire tasks, by the node that they concern
 	checks    checks
 	records   vmRecords
 	busy      busyVMs
@@ -101,7 +102,7 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 		local: self.Node, self: self, now: now, born: now, lag: lag{applied: now}, codec: codec,
 		replica: replica.New(self.replica(), config, codec), pending: map[string]*pendingRequest{},
 		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, polling: map[string]*Task{}, checks: newChecks(),
-		inquiries: map[cluster.NodeID]rgmanager.Op{}, guests: map[string]*guestWatch{},
+		inquiries: map[cluster.NodeID]*Task{}, guests: map[string]*guestWatch{},
 		victims: map[cluster.NodeID]lostNode{}, killed: map[string]rgmanager.Op{},
 	}
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // lastKnown returns what this node knows about its latest quorum when cmand starts.
@@ -27,15 +28,28 @@ func (c *Core) nodeStatesChanged() bool {
 
 // inquire starts an inquiry about an absent node, unless the same inquiry is still running.
 func (c *Core) inquire(a rgmanager.Inquire) {
-	if c.inquiries[a.About] != a.Op {
-		c.inquiries[a.About] = a.Op
-		c.start(c.task(a, ""))
+	if !c.inquires(a) {
+		c.inquiries[a.About] = c.task(a, "")
+		c.start(c.inquiries[a.About])
+	}
+}
+
+func (c *Core) inquires(a rgmanager.Inquire) bool {
+	t := c.inquiries[a.About]
+	return t != nil && t.Action.(rgmanager.Inquire).Op == a.Op
+}
+
+// endInquiry frees a node's fence devices for an agent, because many accept only one session.
+func (c *Core) endInquiry(id cluster.NodeID) {
+	if t := c.inquiries[id]; t != nil && t.Action.(rgmanager.Inquire).Outside {
+		delete(c.inquiries, id)
+		c.emit(Cancel{Task: t})
 	}
 }
 
 // inquired multicasts the result of an inquiry, unless a later inquiry or a new manager has superseded it.
 func (c *Core) inquired(a rgmanager.Inquire, ev rgmanager.Event) {
-	if c.inquiries[a.About] != a.Op {
+	if !c.inquires(a) {
 		return
 	}
 	if delete(c.inquiries, a.About); ev != nil {

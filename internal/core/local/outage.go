@@ -1,6 +1,7 @@
 package local
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -35,9 +36,19 @@ func (c *Core) Keeps(now time.Time) bool { return now.Before(c.outage.stopAt) }
 // KeptUntil returns the time of the latest Keep.
 func (c *Core) KeptUntil() time.Time { return c.outage.until }
 
-// RidesOutage reports whether only outage_timeout lets this node run its services. They then also outlast a failure
-// of cmand, and the watchdog process ends them in time.
+// RidesOutage reports whether only outage_timeout lets this node run its services.
 func (c *Core) RidesOutage(now time.Time) bool { return c.Keeps(now) && !c.Feeds(now) }
+
+// ErrRingLost ends a cmand whose corosync has ended.
+var ErrRingLost = errors.New("lost the connection to corosync")
+
+// KeepsAtExit reports whether the services outlast a cmand that fails with `cause`. To the other nodes, a dead corosync
+// is an outage. The next cmand replaces it and adopts the services, or the watchdog process ends them in time.
+func (c *Core) KeepsAtExit(now time.Time, cause error) bool {
+	m := c.replica.Manager()
+	crashed := errors.Is(cause, ErrRingLost) && m != nil && m.WouldSpare(c.local)
+	return c.RidesOutage(now) || c.Keeps(now) && crashed
+}
 
 // keep sets the end of the time for which this node may run its services without quorum.
 func (c *Core) keep(until time.Time) {

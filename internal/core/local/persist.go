@@ -86,7 +86,7 @@ func (c *Core) retrySave(t *Task, ev rgmanager.Event) bool {
 	if !persists || end.Error == "" || m == nil || a.Watchdog != "" {
 		return false
 	}
-	if alone := len(c.replica.Members()) == 1; !alone && !m.OnlyRuns(c.local) {
+	if alone := len(c.replica.Members()) == 1; !alone && !c.OnlyRuns() {
 		return false
 	}
 	if c.unsaved == nil {
@@ -94,6 +94,15 @@ func (c *Core) retrySave(t *Task, ev rgmanager.Event) bool {
 	}
 	c.unsaved, c.saveAt = t, c.now.Add(savePause)
 	return true
+}
+
+// OnlyRuns is rgmanager.Manager.OnlyRuns for this node. Until its probe has ended, it may be running any service.
+func (c *Core) OnlyRuns() bool {
+	m, found := c.replica.Manager(), c.found
+	if c.probing != nil {
+		found = m.Names()
+	}
+	return m.OnlyRuns(c.local, found)
 }
 
 const unsavedProblem = "cmand cannot write its state; running services continue, but nothing starts, stops or moves on this node until its system disk is writable"

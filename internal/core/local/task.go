@@ -196,7 +196,8 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 		case ev == nil:
 			c.probeAt = c.now.Add(probePause)
 		default:
-			c.probing = nil
+			probed, _ := ev.(rgmanager.Probed)
+			c.probing, c.found = nil, slices.Clone(probed.Running)
 			// Send the health report before the probe result, so that the manager has it when it first places
 			// services.
 			c.healthSentAt = time.Time{}

@@ -42,6 +42,7 @@ type ReachabilityChecked struct {
 // victim keeps running.
 func (c *Core) beginFence(a rgmanager.Fence) {
 	a.SelfFence, a.Outage = c.remainingWait(a.Victim, a.SelfFence), c.remainingWait(a.Victim, a.Outage)
+	c.endInquiry(a.Victim)
 	t := c.task(a, "")
 	t.unverified = !a.Fabric
 	c.fencing[a.Op] = t

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -29,8 +30,18 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 	proceeds := c.InStep() && c.unsaved == nil // a node that cannot write its state fences nobody
 	for i, f := range st.Fencing {
 		if v := c.victims[f.Node]; v.wait.Cause != "" && proceeds {
-			st.Fencing[i].Waiting = fmt.Sprintf("%s; the cluster waits at most until %s; if the node is off, fence_ack_manual %s ends the wait",
-				v.wait.Cause.Explain(), clockTime(v.deadline()), c.Conf().NodeName(f.Node))
+			why := v.wait.Cause.Explain()
+			if at := v.waitAt.Add(v.wait.Grace); v.wait.Grace > 0 && at.Before(v.deadline()) {
+				why += ", and it is fenced at " + clockTime(at) + " if it stays silent"
+			}
+			if !now.After(v.deadline()) { // a stalled member or ring delays the timers
+				why += "; the cluster waits at most until " + clockTime(v.deadline())
+			}
+			remedy := "if the node is off, fence_ack_manual %s ends the wait"
+			if v.wait.Cause == fencewait.Alive {
+				remedy = "repair the cluster network within outage_timeout, or run fence_node %s"
+			}
+			st.Fencing[i].Waiting = why + "; " + fmt.Sprintf(remedy, c.Conf().NodeName(f.Node))
 		}
 	}
 }

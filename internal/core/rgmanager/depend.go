@@ -58,7 +58,7 @@ func (m *Manager) enforceDependencies() {
 
 // dependencyLost reports whether a service's hard dependency has stopped or failed. A dependency that is
 // still stopping does not count until the stop completes. A dependency that has not been probed yet does not
-// count either, because it may be running.
+// count either, because it may be running. With outage_timeout, so may one on a lost node that is not fenced yet.
 func (m *Manager) dependencyLost(s *service) bool {
 	o := m.Services[s.conf.Depend]
 	if o == nil || m.softDependency(s) {
@@ -66,7 +66,8 @@ func (m *Manager) dependencyLost(s *service) bool {
 	}
 	stillStopping := o.State == cluster.Stopping && o.Job != nil
 	unprobed := o.State == cluster.Uninitialized && len(o.MayRun) > 0
-	return o.State != cluster.Started && !stillStopping && !unprobed
+	mayReturn := o.State == cluster.Recoverable && len(o.MayRun) > 0 && m.asksFirst()
+	return o.State != cluster.Started && !stillStopping && !unprobed && !mayReturn
 }
 
 // softDependency reports whether a service needs its dependency only to start.

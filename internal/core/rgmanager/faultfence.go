@@ -65,7 +65,11 @@ func (m *Manager) mustRelease(s *service) bool {
 // worthStoppingAgain reports whether a node would be fenced for a failed stop whose cause may have ended.
 func (m *Manager) worthStoppingAgain(s *service) bool {
 	id := s.MayRun[0]
-	mayHaveRecovered := s.State == cluster.Failed && !m.hasProblem(s, id, isStorageFault) && m.hostProblem(id) == ""
+	futile := isStorageFault
+	if m.protocol >= featureSecondStop {
+		futile = isHungStorage // a probe can fail falsely
+	}
+	mayHaveRecovered := s.State == cluster.Failed && !m.hasProblem(s, id, futile) && m.hostProblem(id) == ""
 	endsUsers := s.isTree() && m.protocol >= featureRequestedStop
 	return (mayHaveRecovered || endsUsers) && m.node(id).PendingEviction == nil && m.fencingObstacle(id) == ""
 }

@@ -42,7 +42,7 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: reason.New(whyEmigrated, s.name).String()}
 	}
 	if len(s.MayRun) > 0 {
-		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: "it may still be running on " + m.names(s.MayRun)}
+		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: cmp.Or(m.unmanagedCopy(s.MayRun), "it may still be running on "+m.names(s.MayRun))}
 	}
 	return m.downIncident(s)
 }
@@ -141,4 +141,14 @@ func (m *Manager) degradedCause(s *service) string {
 		return "a non-critical resource failed"
 	}
 	return strings.TrimSuffix("non-critical resource "+s.FailedResources+" failed; "+m.lastFailure(s), "; ")
+}
+
+// unmanagedCopy explains why an added VM waits for one of these nodes although it is fenced, or returns "".
+func (m *Manager) unmanagedCopy(nodes cluster.NodeIDs) string {
+	for _, id := range nodes {
+		if name := m.nodeName(id); m.node(id).SelfFenced {
+			return "the VM may be running on " + name + ", whose watchdog has ended only managed guests; if the node is off, fence_ack_manual " + name + " ends the wait"
+		}
+	}
+	return ""
 }

@@ -70,6 +70,7 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	graceTimer:     {lost},
 	fenceTimer:     {fencePending},
 	inquiryTimer:   {awaitAck},
+	powerTimer:     {fencing},
 	ringTimer:      {fenceClaimed},
 	outliveTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
 	absenceTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
@@ -157,7 +158,8 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	m.cancelEviction(id)
 	n.Restarting = n.Restarting && to != down && !to.victim()
 	n.SeenToFail = n.SeenToFail && to != down && to != dormant
-	n.ConfirmedOff = to == down && !n.isMember()
+	n.ConfirmedOff, n.SelfFenced = to == down && !n.isMember(), false
+	n.Expelled = n.Expelled && to != down && to != dormant
 	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {
 		n.Policy, n.Until, n.BusyOver, n.HostShutdown = "", 0, false, false

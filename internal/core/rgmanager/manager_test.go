@@ -72,7 +72,7 @@ func TestSelfFence(t *testing.T) {
 		two      bool
 		want     time.Duration
 	}{
-		{"an armed watchdog", 10_000, false, 48200 * time.Millisecond},
+		{"an armed watchdog", 10_000, false, 58200 * time.Millisecond},
 		{"none was announced", 0, false, 0},
 		{"no quorum to lose", 10_000, true, 0},
 	} {

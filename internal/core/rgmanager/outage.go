@@ -97,7 +97,7 @@ func (m *Manager) outageWait(id cluster.NodeID) time.Duration {
 	if _, known := m.OutageLimits[id]; !known { // the members may have been reinstalled
 		limit = max(m.Outage().Limit, m.node(id).FormerOutageLimit)
 	}
-	return timing.OutageWait(limit, time.Duration(m.node(id).Watchdog)*time.Millisecond)
+	return timing.OutageWait(limit, m.resetTime(max(time.Duration(m.node(id).Watchdog)*time.Millisecond, timing.DeviceTimeout)))
 }
 
 // keepUnknownLimits precedes a change of cluster.conf. An absent node misses a lower outage_timeout.

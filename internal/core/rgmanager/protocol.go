@@ -1,5 +1,7 @@
 package rgmanager
 
+import "maps"
+
 // OldestProtocol and NewestProtocol are the range of protocol versions that this release supports. A version
 // defines the events, the replicated state and the decisions made from them. The cluster uses the newest
 // version that all members support (View.Protocol).
@@ -15,6 +17,10 @@ const (
 	featureRequestedStop   = 15 // fault_fencing spares a node after a requested stop, is announced, and stops all <service>s first
 	featureStoredWait      = 15 // the state holds the cause and the deadline of a wait for fencing
 	featureMigrationTarget = 15 // the manager chooses the target of a migration that names none
+	featureGrace           = 15 // with outage_timeout, the members ask a lost node's fence devices and the witness before they fence it
+	featureSlowWatchdog    = 15 // a watchdog device may take twice its timeout
+	featureSecondStop      = 15 // fault_fencing repeats a failed stop unless the storage hangs
+	featureAddedVM         = 15 // an added VM may be running on a node that only its watchdog has fenced
 )
 
 // ComparesDevices reports whether all members support featureDevices.
@@ -43,8 +49,11 @@ func (m *Manager) dropProtocol15() {
 	}
 	for _, n := range m.allNodes {
 		n.Health.NodeHealth, n.Victim.Wait = n.Health.Protocol14(), FenceWait{}
+		n.Victim.Silent, n.Victim.SilentSince, n.Victim.Urgent, n.Victim.Asker, n.Victim.Answered = false, 0, false, 0, 0
+		n.SelfFenced, n.Expelled, n.Losses = false, false, nil
 	}
 	for _, w := range m.Timers {
 		w.Due = 0
 	}
+	maps.DeleteFunc(m.Timers, func(_ uint64, w *timer) bool { return w.Purpose == powerTimer })
 }

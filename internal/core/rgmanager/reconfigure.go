@@ -48,6 +48,9 @@ func (m *Manager) reconfigure(text string) {
 			m.note(0, "notice", "%s was added to the config, but I am not initializing it.", name)
 			m.Services[name] = newService()
 			m.Services[name].suspect(union(unknown, m.Orphans[name].MayRun)...)
+			if c.VM != nil {
+				m.Services[name].suspect(m.nodesWhere(func(n *node) bool { return n.SelfFenced })...)
+			}
 			delete(m.Orphans, name)
 		}
 	}
@@ -80,6 +83,7 @@ func (m *Manager) reconfigure(text string) {
 			m.methodsChanged(id)
 		}
 	}
+	m.reconsiderAll()
 }
 
 // dropNode forgets a node that was removed from cluster.conf.

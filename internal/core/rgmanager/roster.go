@@ -69,10 +69,11 @@ func (m *Manager) missingRecords(id cluster.NodeID) (missing epoch.Missing) {
 }
 
 // OnlyRuns reports whether a node runs services, and all services run that should. The node then harms
-// nobody by sending no events.
-func (m *Manager) OnlyRuns(id cluster.NodeID) bool {
+// no guest by sending no events. A new quorum has not located the services yet, so `found` says which run on that node.
+func (m *Manager) OnlyRuns(id cluster.NodeID, found []string) bool {
 	waits := func(s *service) bool {
-		return s.State != cluster.Started && s.State != cluster.Migrating && m.shouldRun(s)
+		mayRun := s.State == cluster.Uninitialized && (slices.Contains(found, s.name) || len(s.MayRun.Without(id)) > 0)
+		return s.State != cluster.Started && s.State != cluster.Migrating && !mayRun && m.shouldRun(s)
 	}
 	return m.LeavesBehind(id) && !slices.ContainsFunc(m.order, waits)
 }

@@ -38,7 +38,7 @@ func (w *timer) remaining(now Time) time.Duration {
 
 func (w *timer) wait(now Time) Wait {
 	kind := backoffKinds[w.Purpose]
-	if w.Purpose == inquiryTimer { // an endless retry, like that of a start
+	if w.Purpose == inquiryTimer || w.Purpose == powerTimer { // an endless retry, like that of a start
 		kind = UntilAttempt
 	}
 	return Wait{ID: w.Op, On: w.On, For: w.remaining(now), Backoff: kind, ReadyTimeout: w.Purpose == readyTimer}
@@ -51,6 +51,7 @@ const (
 	graceTimer       purpose = "grace"    // GraceTime, in which the node's cmand may rejoin
 	fenceTimer       purpose = "fence"    // pause before fencing the node, or before retrying its fence methods
 	inquiryTimer     purpose = "inquiry"  // pause before the members ask about the node again
+	powerTimer       purpose = "power"    // the same, while fence_watchdog waits
 	ringTimer        purpose = "ring"     // deadline to leave the membership after an agent reported success
 	outliveTimer     purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
 	absenceTimer     purpose = "absence"  // Timeouts.Absence, counted from the loss of the node
@@ -178,6 +179,8 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.fence(w.Node)
 	case inquiryTimer:
 		m.inquire(w.Node)
+	case powerTimer:
+		m.askPower(w.Node)
 	case ringTimer:
 		m.stillInRing(w.Node)
 	case manualFenceTimer:

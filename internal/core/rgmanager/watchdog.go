@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
 )
 
 // The Intent holds each node's watchdog timeout, so that a quorum can fence a node by its watchdog without
@@ -22,7 +23,14 @@ func (m *Manager) selfFence(id cluster.NodeID) time.Duration {
 	if !m.hasWatchdog(n) {
 		return 0
 	}
-	return max(m.Timeouts().Watchdog+time.Duration(n.Watchdog)*time.Millisecond, m.outageWait(id))
+	return max(m.Timeouts().Watchdog+m.resetTime(time.Duration(n.Watchdog)*time.Millisecond), m.outageWait(id))
+}
+
+func (m *Manager) resetTime(timeout time.Duration) time.Duration {
+	if m.protocol < featureSlowWatchdog {
+		return timeout
+	}
+	return timing.ResetTime(timeout)
 }
 
 func (m *Manager) hasWatchdog(n *node) bool { return n.Watchdog != 0 && !m.conf.TwoNode }

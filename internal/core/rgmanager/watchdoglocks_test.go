@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"strings"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
@@ -67,5 +68,17 @@ func TestWatchdogOfUnseenLockHolder(t *testing.T) {
 	c.view(1, 2)
 	if why := c.ineffective(c.methods(3)[0], 3, 1); c.selfFence(3) == 0 || !why.IsZero() {
 		t.Errorf("the stored watchdog cannot fence node3: %v", why)
+	}
+}
+
+func TestAddedVMNamesTheAcknowledgement(t *testing.T) {
+	c := newDLMTrio(t)
+	c.view(1, 2, 3)
+	for _, f := range actionsOf[Fence](c.view(1, 2)) {
+		c.Step(Fenced{Op: f.Op, Victim: 3})
+	}
+	c.reconfigure(strings.Replace(c.Config, "</cluster>", `<rm><vm name="a"/></rm></cluster>`, 1))
+	if i := c.Status(1).Services[0].Incident; i == nil || !strings.Contains(i.Cause, "fence_ack_manual node3") {
+		t.Errorf("incident %+v; want one that names fence_ack_manual", i)
 	}
 }

@@ -49,13 +49,21 @@ func Loaded(root string) bool {
 
 // Read returns the configured devices of this node.
 func Read(ctx context.Context) ([]Device, error) {
+	text, err := drbdsetup(ctx, "events2", "--now", "all")
+	if err != nil {
+		return nil, err
+	}
+	return Parse(text)
+}
+
+func drbdsetup(ctx context.Context, args ...string) (string, error) {
 	stdout, stderr := proc.Head(16<<20), proc.Tail(400)
-	cmd := exec.Command("drbdsetup", "events2", "--now", "all")
+	cmd := exec.Command("drbdsetup", args...)
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	if err := proc.Run(ctx, cmd); err != nil {
-		return nil, fmt.Errorf("drbdsetup events2 failed: %w %s", err, strings.TrimSpace(stderr.String()))
+		return "", fmt.Errorf("drbdsetup %s failed: %w %s", args[0], err, strings.TrimSpace(stderr.String()))
 	}
-	return Parse(stdout.Raw())
+	return stdout.Raw(), nil
 }
 
 // Parse reads the output of `drbdsetup events2 --now`.

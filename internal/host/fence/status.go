@@ -35,7 +35,7 @@ func (f *Fencer) Status(ctx context.Context, cfg *conf.Config, node cluster.Node
 			if err = f.checkLogin(ctx, cfg.Resolve(*m)[i]); err == nil {
 				s.On, s.Exit, err = f.power(ctx, l.asking("status"), cfg)
 			} else {
-				s.Exit = 1 // as the agent would report it
+				s.Exit, s.Rejected = 1, true // as the agent would report it
 			}
 		}
 		if err != nil {

@@ -125,9 +125,9 @@ func (e *Election) Ended() Set {
 	}
 	return (e.others() &^ e.ring.Members) & e.where(func(p *peer) bool {
 		// The settings of this node count too, because the other node may have been unable to write newer ones.
-		device := max(p.Guard.DeviceTimeout, e.set.DeviceTimeout)
-		unclaimed := e.lastRead-p.claimed >= timing.Ended(max(p.Lease, e.set.Lease), device)
-		outside := e.lastRead-e.ringSince >= timing.Ended(max(p.Guard.RingLease, e.set.RingLease), device)
+		reset := timing.ResetTime(max(p.Guard.DeviceTimeout, e.set.DeviceTimeout))
+		unclaimed := e.lastRead-p.claimed >= timing.Ended(max(p.Lease, e.set.Lease), reset)
+		outside := e.lastRead-e.ringSince >= timing.Ended(max(p.Guard.RingLease, e.set.RingLease), reset)
 		return !p.corrupt && p.Guard != Guard{} && unclaimed && outside
 	})
 }

@@ -197,7 +197,7 @@ func TestEndedAfterAPulledCord(t *testing.T) {
 			w.run(token)
 		}
 		w.node(2).frozen = true
-		deadline := w.now + timing.Ended(witnessLease, guard.DeviceTimeout)
+		deadline := w.now + timing.Ended(witnessLease, 2*guard.DeviceTimeout)
 		w.run(token)
 		w.ring(1)
 		if w.run(deadline - w.now - 2*time.Second); w.node(1).Ended() != 0 {

@@ -42,6 +42,7 @@ const (
 	StoragePath     Code = "storage_path"
 	Unprotected     Code = "unprotected"
 	LinkDown        Code = "link_down"
+	NodeFlapping    Code = "node_flapping"
 	ClockWrong      Code = "clock_wrong"
 	OutageInactive  Code = "outage_timeout_inactive"
 	HeuristicFails  Code = "heuristic_fails"
@@ -121,6 +122,7 @@ var Kinds = []Kind{
 	{MigrationPath, Warning, bootDelay, lasting, "Repair the SSH login, or open the migration ports.", "cmand doctor", ofReport},
 	{StoragePath, Warning, defectDelay, lasting, "Repair the path before the next one fails.", "ssh SUBJECT multipath -ll", ofReport},
 	{Unprotected, Warning, 3 * bootDelay, lasting, "Fix the cause before that node fails.", "", ofReport},
+	{NodeFlapping, Warning, 0, lasting, "Check its cable, its switch port and its load. No guest starts or moves while it is lost.", "ssh SUBJECT journalctl -k -g Link", ofCluster},
 	{LinkDown, Warning, IncidentDelay, transient, "Repair the link while the cluster uses the others.", "corosync-cfgtool -s", ofNode},
 	{ClockWrong, Warning, bootDelay, transient, "Synchronize its clock.", "chronyc makestep || systemctl restart systemd-timesyncd", ofCluster},
 	{OutageInactive, Warning, bootDelay, transient, "Fix the cause. Until then, a network outage stops the guests.", "", ofNode},

@@ -48,6 +48,9 @@ func (l *lister) nodes() {
 		l.fencing(f)
 	}
 	for _, m := range l.Members {
+		if m.Flapping {
+			l.addNode(NodeFlapping, m.Name, m.Name+" has been lost three times within an hour")
+		}
 		var a *Alarm
 		switch {
 		case m.QuorumDevice || l.AwaitsFencing(m.ID):

@@ -8,4 +8,6 @@ type DeviceState struct {
 	Exit int  `json:"exit"` // the agent's exit status; -1 if it was killed or not run
 	// NoStatus is set if the agent has no status action. On is then meaningless.
 	NoStatus bool `json:"no_status,omitempty"`
+	// Rejected is set if the device has refused the password, now or recently.
+	Rejected bool `json:"-"`
 }

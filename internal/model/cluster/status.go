@@ -118,6 +118,8 @@ type Member struct {
 	QuorumDevice bool   `json:"quorum_device"`          //
 	Drained      bool   `json:"drained,omitempty"`      // clusvcadm --drain: nothing is started there
 	ClockOffset  *int64 `json:"clock_offset,omitempty"` // offset from the clock of most members, in ms; nil if unknown
+	// Flapping is set if the node has been lost three times in the last hour, without being fenced.
+	Flapping bool `json:"flapping,omitempty"`
 	// Restarting is set while the members wait for the node's cmand to restart. Its services keep running.
 	Restarting bool `json:"restarting,omitempty"`
 	// Problem explains why the node gets no services although its cmand is running, such as failed

@@ -17,11 +17,18 @@ const ChangeOutageTimeout = "ccs --change rm outage_timeout=SECONDS --activate"
 func (c *Config) WatchdogFailover() time.Duration {
 	t := timing.Derive(c.Timing())
 	detected := c.Totem.Token + t.Consensus
-	wait := t.Watchdog + timing.DeviceTimeout
+	reset := timing.ResetTime(timing.DeviceTimeout)
+	wait := t.Watchdog + reset
 	if c.HasWitness() {
-		wait = min(wait, timing.Ended(c.QuorumDisk.RingLease, c.WatchdogTimeout))
+		wait = min(wait, timing.Ended(c.QuorumDisk.RingLease, timing.ResetTime(c.WatchdogTimeout)))
 	}
-	return detected + max(wait, timing.OutageWait(c.Outage().Limit, 0), c.FenceDaemon.PostFailDelay)
+	return detected + max(wait, timing.OutageWait(c.Outage().Limit, reset), c.FenceDaemon.PostFailDelay)
+}
+
+// Grace returns how long a lost node with power must be silent before it is fenced, if outage_timeout is set.
+func (c *Config) Grace() time.Duration {
+	inquiries := (timing.ReturnDelay(c.Timing()) + timing.InquiryPause - 1).Truncate(timing.InquiryPause)
+	return max(c.FenceDaemon.PostFailDelay, min(inquiries, c.OutageTimeout))
 }
 
 // OutageTrade states what the value of outage_timeout gains and costs. It returns "" if the setting is absent and no
@@ -32,8 +39,15 @@ func (c *Config) OutageTrade() string {
 		return ""
 	}
 	text := fmt.Sprintf("guests keep running through a network outage of up to %.0f s", c.OutageTimeout.Seconds())
-	if c.OutageTimeout == 0 {
+	switch grace := c.Grace().Seconds(); {
+	case c.OutageTimeout == 0:
 		text = "a node destroys its guests when it loses quorum, as in a reboot of the switch"
+	case c.TwoNode:
+		text += " that includes the fence devices"
+	case c.HasWitness():
+		text += fmt.Sprintf(", or %.0f s if it cuts one host off the witness too, but not its fence device", grace)
+	default:
+		text += fmt.Sprintf(", or %.0f s if it cuts off one host, but not its fence device", grace)
 	}
 	if byWatchdog {
 		text += fmt.Sprintf("; if a host fails together with its fence device, its guests restart after %.0f s", math.Round(c.WatchdogFailover().Seconds()))

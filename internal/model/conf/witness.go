@@ -47,7 +47,7 @@ func (c *Config) WatchdogPromise(device time.Duration) time.Duration {
 		allowed = timing.DeviceAllowance(device, min(c.QuorumDisk.Lease, c.QuorumDisk.RingLease))
 	}
 	if limit := c.Outage().Limit; limit > 0 {
-		return min(allowed, timing.OutageWait(limit, device)-limit)
+		return min(allowed, timing.OutageWait(limit, timing.ResetTime(max(device, timing.DeviceTimeout)))-limit)
 	}
 	return allowed
 }

@@ -45,14 +45,14 @@ func TestManualHasTheTimesOfAPulledCord(t *testing.T) {
 	pages := manualPage(t, "../../../docs/timeouts.md") + manualPage(t, "../../../docs/failures.md")
 	failover := func(nodes int, services bool) float64 {
 		s := withToken(nodes, 3)
-		return (s.Token + Derive(s).Consensus + OutageWait(DeriveOutage(s, services).Limit, DeviceTimeout)).Seconds()
+		return (s.Token + Derive(s).Consensus + OutageWait(DeriveOutage(s, services).Limit, ResetTime(DeviceTimeout))).Seconds()
 	}
 	outage := DeriveOutage(withToken(2, 3), false)
 	for _, want := range []string{
 		fmt.Sprintf("| %.0f s | %.0f s |", failover(2, false), failover(3, false)),
 		fmt.Sprintf("| %.0f s | %.0f s |", failover(2, true), failover(3, true)),
 		fmt.Sprintf("%.0f s  has destroyed its guests", outage.Stop.Seconds()),
-		fmt.Sprintf("%.0f s  its watchdog has reset it", (outage.Limit + DeviceTimeout).Seconds()),
+		fmt.Sprintf("%.0f s  its watchdog has reset it", (outage.Limit + ResetTime(DeviceTimeout)).Seconds()),
 		fmt.Sprintf("%.0f s  starts the guests", failover(2, false)),
 	} {
 		if !strings.Contains(pages, want) {

@@ -8,6 +8,8 @@ import "time"
 const (
 	// PortSkew is how far apart the ports of a restarted switch may return.
 	PortSkew = 30 * time.Second
+	// InquiryPause is the interval at which the members ask about a node that they do not fence.
+	InquiryPause = 10 * time.Second
 	// contactAge is the greatest age of a healthy node's proof of contact, which takes two heartbeats.
 	contactAge = 2 * Heartbeat
 	// destroyTime is how long cmand has to destroy the VMs, before the watchdog process kills them.
@@ -34,12 +36,12 @@ func DeriveOutage(s Settings, services bool) Outage {
 }
 
 // OutageWait returns how long after its loss a node with that Outage.Limit is certain to have ended its workloads.
-// `device` is the timeout of its watchdog device, or 0.
-func OutageWait(limit, device time.Duration) time.Duration {
+// `reset` is the ResetTime of its watchdog device, or 0.
+func OutageWait(limit, reset time.Duration) time.Duration {
 	if limit == 0 {
 		return 0
 	}
-	return Ended(limit, max(device, DeviceTimeout))
+	return Ended(limit, max(reset, DeviceTimeout))
 }
 
 // ReturnDelay returns the time within which a healthy node joins after the end of an outage of the network.

@@ -35,18 +35,22 @@ func LoneLease(witnessLease, postJoinDelay time.Duration) time.Duration {
 	return max(witnessLease, postJoinDelay, StorageRestart+reconnectMargin)
 }
 
+// ResetTime returns how long after its last keepalive a watchdog device with that timeout has reset its host. On some
+// boards, iTCO_wdt counts down twice. sbd allows the same.
+func ResetTime(timeout time.Duration) time.Duration { return 2 * timeout }
+
 // Ended returns how long after its last renewal of a lease a node is certain to run nothing, on another node's clock.
-// `device` is the timeout of the node's watchdog device.
-func Ended(lease, device time.Duration) time.Duration {
-	own := lease + device
+// `reset` is the ResetTime of the node's watchdog device.
+func Ended(lease, reset time.Duration) time.Duration {
+	own := lease + reset
 	return own + own/clockRateError + ResetMargin
 }
 
-// DeviceAllowance returns how long after its last keepalive a watchdog device may reset its host, so that the other
-// nodes' wait still covers that. `lease` is the shorter lease of a witness, or 0.
+// DeviceAllowance returns how long after its last keepalive a watchdog device with that timeout may reset its host, so
+// that the other nodes' wait still covers that. `lease` is the shorter lease of a witness, or 0.
 func DeviceAllowance(device, lease time.Duration) time.Duration {
 	if lease == 0 {
-		return max(device, DeviceTimeout) + watchdogMargin
+		return ResetTime(max(device, DeviceTimeout)) + watchdogMargin
 	}
-	return Ended(lease, device) - lease
+	return Ended(lease, ResetTime(device)) - lease
 }

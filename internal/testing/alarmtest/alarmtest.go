@@ -87,6 +87,7 @@ var faults = map[alarm.Code]func(pair){
 	alarm.MigrationPath:   defect(cluster.DefectMigration),
 	alarm.StoragePath:     defect(cluster.DefectStoragePath),
 	alarm.Unprotected:     func(p pair) { p.risk(cluster.RiskMemory) },
+	alarm.NodeFlapping:    func(p pair) { p.peer.Flapping = true },
 	alarm.LinkDown:        func(p pair) { p.st.LinksDown = []cluster.Link{{Node: 2, Number: 1}} },
 	alarm.ClockWrong:      func(p pair) { p.peer.ClockOffset = new(int64(9000)) },
 	alarm.OutageInactive:  func(p pair) { p.st.OutageProblem = "n2 must join once" },

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"fangnetz/internal/admin/scenario"
-	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -113,13 +112,16 @@ func (h powerSwitch) Ask(_ context.Context, _ *conf.Config, id cluster.NodeID) r
 	return rgmanager.FindingNone
 }
 
-// Status implements daemon.Inquirer.
+// Status implements daemon.Inquirer. The executor calls it for all methods at once, so it changes nothing.
 func (h powerSwitch) Status(_ context.Context, _ *conf.Config, id cluster.NodeID, method int) ([]cluster.DeviceState, error) {
 	device, o := h.s.device(rgmanager.Fence{Method: method}), h.s.host(id)
-	if device == "fabric" || device == "watchdog" || o.how(device) != simhost.Works || h.portDown() {
+	switch {
+	case device == "watchdog":
+		return []cluster.DeviceState{{NoStatus: true}}, nil
+	case !h.reachesDevice(o, device):
 		return nil, errSilent
 	}
-	return []cluster.DeviceState{{On: o.powered}}, nil
+	return []cluster.DeviceState{{On: device == "fabric" || o.powered || o.crashed}}, nil
 }
 
 // NewAbsences makes up a schedule in which cmands restart slowly, or a node returns that corosync cannot reach.

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I21, and
+// checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I30, and
 // remember what they need for that.
 type checks struct {
 	broken error // the first invariant that was broken
@@ -49,6 +49,7 @@ type checks struct {
 	reboots     reboots
 	rolling     rolling
 	guests      guests
+	graces      graces
 
 	rules
 	causes
@@ -71,6 +72,7 @@ func newChecks() checks {
 		forks: map[location]bool{}, lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
 		planned: plannedStops{stopDurations: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState(),
+		graces: graces{evictedAt: map[cluster.NodeID]int64{}},
 		guests: guests{waitingSince: map[rgmanager.Op]int64{}, poweredOff: map[string]bool{}}}
 }
 

@@ -72,7 +72,7 @@ var (
 		{"witness copied {N|ALL}", ""},
 	}
 	incidents = []kind{
-		{"down N", "up N"},
+		{"{down|panic} N", "up N"},
 		{"down N after {1|2|3|5|8|13|21}", "up N"},
 		{"down ALL", "up {N|ALL}"},
 		{"agent {fails|hangs} power N; down N", "agent works N; up N"},

@@ -28,7 +28,6 @@ const (
 	i9Ran               check = "I9: Success of a request that starts or moves a service"
 	i10Stray            check = "I10: a service that runs on an unlisted node at the end"
 	i10Member           check = "I10: a listed node at the end"
-	i10Fencing          check = "I10: the fencing queue at the end"
 	i10Service          check = "I10: a service at the end"
 	i10Settled          check = "I10: the activity and state of a service at the end"
 	i10Location         check = "I10: the location of a service at the end"

@@ -215,15 +215,6 @@ var exemptions = []exemption{
 		ends:    atRunEnd,
 		applies: func(s *Sim, _ subject) bool { return s.lostState("") && s.overruled() },
 	}, {
-		name: "last-of-two-waits", from: []check{i10Fencing},
-		reason: "The last node of two may have been fenced itself, so it waits for fence_ack_manual.",
-		ends:   atRunEnd,
-		applies: func(s *Sim, c subject) bool {
-			queue := c.status.Fencing
-			peerGone := s.set.twoNode && len(queue) > 0 && s.host(queue[0].Node).gone
-			return peerGone && strings.Contains(queue[0].LastError, "fence_ack_manual")
-		},
-	}, {
 		name: "record-lost", from: []check{i10Service},
 		reason: "The VM's newest record is gone for good, so refusing the start is correct.",
 		ends:   atRunEnd,
@@ -305,10 +296,13 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "unlocated-dependency", from: []check{ruleOutlives},
-		reason: "A new quorum has never seen the dependency, which may be running on a node that it cannot fence. A stop would be a guess.",
+		reason: "The dependency may be running on an unfenced node: a new quorum has never seen it, or outage_timeout lets that node return. A stop would be a guess.",
 		ends:   "when that node is fenced or joins",
 		applies: func(_ *Sim, c subject) bool {
-			unseen := func(svc cluster.Service) bool { return svc.Name == c.peer && svc.State == cluster.Uninitialized }
+			unseen := func(svc cluster.Service) bool {
+				mayReturn := svc.State == cluster.Recoverable && c.manager.Conf().OutageTimeout > 0
+				return svc.Name == c.peer && (svc.State == cluster.Uninitialized || mayReturn)
+			}
 			return slices.ContainsFunc(c.status.Services, unseen) && mayRunOnAbsent(c.manager, c.peer)
 		},
 	}, {
@@ -500,7 +494,7 @@ var exemptions = []exemption{
 		applies: func(_ *Sim, c subject) bool {
 			fails := c.host.How("epoch", "") != simhost.Works || c.host.How("store", "") != simhost.Works
 			core := c.process.core
-			return fails && (core.Manager() == nil || len(core.Members()) > 1 && !core.Manager().OnlyRuns(c.host.ID))
+			return fails && (core.Manager() == nil || len(core.Members()) > 1 && !core.OnlyRuns())
 		},
 	},
 

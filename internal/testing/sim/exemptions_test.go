@@ -90,7 +90,7 @@ func (q startsByQuorum) checkEnforced(t *testing.T) {
 // rareExemptions apply too seldom for the regular seeds to reach them reliably.
 var rareExemptions = []string{
 	"added-during-drain", "any-duplicate", "definition-gone", "destroyed-by-restore", "disabled-in-one-half", "failure-before-quorum",
-	"forced-quorum", "found-during-drain", "healed-since-prediction", "last-of-two-waits",
+	"forced-quorum", "found-during-drain", "healed-since-prediction",
 	"majority-gone", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
 	"reported-duplicate", "requester-ended", "slow-system-disk", "unseen-manual-copy",
 	"dependant-races-fencing", "left-in-order", "record-not-in-quorum", "restart-after-failed-store", "unproven-guest", "unwatched-record",

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -167,6 +167,8 @@ func (o order) happen(s *Sim, h *host) {
 		} else {
 			h.kill()
 		}
+	case "panic":
+		h.crash()
 	case "up":
 		h.on()
 	case "expected": // only as the override for stale state: the simulated corosync does not follow
@@ -193,7 +195,7 @@ func (o order) happen(s *Sim, h *host) {
 		h.loseRing()
 	case "stall":
 		if h.proc != nil {
-			h.proc.stall(s.now + int64(o.number))
+			h.proc.stall(max(h.proc.stalledUntil, s.now+int64(o.number)))
 		}
 	case "hang":
 		if h.corosync && h.proc != nil {
@@ -267,7 +269,7 @@ func (o order) change(s *Sim, h *host) {
 	}
 }
 
-var errLost = errors.New("the cluster channel ended")
+var errLost = fmt.Errorf("the cluster channel ended: %w", local.ErrRingLost)
 
 // loseRing ends a host's corosync; its cmand notices that.
 func (h *host) loseRing() {

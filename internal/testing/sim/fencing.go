@@ -12,6 +12,7 @@ import (
 func (s *Sim) fenceBegun(p *process, a rgmanager.Fence) {
 	s.checkSpared(s.host(a.Victim), "it is fenced")
 	s.endShownWaits(p, a)
+	s.checkGrace(p, a)
 	last := s.fencer[a.Victim]
 	s.fencer[a.Victim] = round{p, a.On, a.Method, s.now}
 	others := slices.ContainsFunc(p.members, func(o member) bool { return o.id != a.On && p.core.Manager().Member(o.id).Incarnation != 0 })
@@ -28,6 +29,9 @@ func (s *Sim) fenceBegun(p *process, a rgmanager.Fence) {
 		}
 		waited := (s.now - since) / 1000
 		d := p.core.Conf().FenceDaemon
+		if p.core.Conf().OutageTimeout > 0 && s.host(a.Victim).offAt != 0 && s.host(a.Victim).offAt >= since-agentPatience {
+			continue // "off" ends any wait
+		}
 		if f.Node == a.Victim && f.Attempts == 0 && len(f.Tried) == 0 && waited < int64(min(d.PostFailDelay, d.PostJoinDelay).Seconds())-1 {
 			s.fail("rule", "node %d is fenced %d s after its loss, before any delay is over", a.Victim, waited)
 		}

@@ -83,10 +83,8 @@ func (s *Sim) checkUpdatesKept(active string) {
 // checkServices looks whether every service is where it should be.
 func (s *Sim) checkServices(m *rgmanager.Manager) {
 	st := m.Status(1)
-	if s.violated(i10Fencing, subject{status: &st}, len(st.Fencing) > 0) {
-		s.fail("I10", "node %d is still to be fenced: %s", st.Fencing[0].Node, st.Fencing[0].LastError)
-	}
 	if len(st.Fencing) > 0 {
+		s.fail("I10", "node %d is still to be fenced: %s", st.Fencing[0].Node, st.Fencing[0].LastError)
 		return
 	}
 	for i, svc := range st.Services {
@@ -211,6 +209,9 @@ func (s *Sim) lostForGood() bool {
 			if !s.host(n.ID).gone {
 				left = left.With(n.ID)
 			}
+		}
+		if c.HasWitness() {
+			return len(left) == 0
 		}
 		return len(left) < len(c.Nodes) && (c.VotesOf(left) < c.Quorum(left, c.Expected(nil)) || !c.QuorumCounts(left))
 	})

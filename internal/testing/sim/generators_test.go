@@ -23,7 +23,8 @@ const allShares = 200
 var generators = []scheduleGenerator{
 	{name: "defaults", schedule: NewDefaults, share: 100, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`disarms its watchdog, and runs \[vm`),
-		regexp.MustCompile(`still writes to the witness`),
+		regexp.MustCompile(`but the node still writes to the witness`),
+		regexp.MustCompile(`the node is alive`),
 		regexp.MustCompile(`quorum has not returned within outage_timeout`),
 		regexp.MustCompile(`shows changes that no member has`),
 	}},

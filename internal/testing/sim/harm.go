@@ -97,11 +97,20 @@ func (h *host) cutPower() {
 		h.s.nodeFaultAt[h.ID] = h.s.now
 	}
 	h.off()
+	h.crashed = false
+}
+
+// crash is a kernel panic.
+func (h *host) crash() {
+	on := h.powered || h.crashed
+	h.cutPower()
+	h.crashed = on
 }
 
 func (s *Sim) sampleFaults() {
 	for _, h := range s.hosts {
 		s.noteFaults(h)
+		s.noteLife(h)
 	}
 	s.after(1000, s.sampleFaults)
 }

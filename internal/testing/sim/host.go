@@ -23,7 +23,9 @@ type host struct {
 	reusedEpoch  uint64 // the epoch that it had stored when a quorum formed without it, and without a higher epoch
 
 	powered  bool
-	shutdown bool // it goes down when its cmand has ended
+	offAt    int64 // when it last lost power
+	crashed  bool  // it runs nothing, but its BMC says "on"
+	shutdown bool  // it goes down when its cmand has ended
 	corosync bool
 	listed   settings        // that corosync knows: nodes and votes
 	group    int             // hosts of one number reach each other
@@ -88,7 +90,7 @@ type disk struct {
 // boot switches a host on.
 func (h *host) boot() {
 	if !h.powered && !h.gone {
-		h.powered, h.aloneSince = true, h.s.now
+		h.powered, h.crashed, h.aloneSince = true, false, h.s.now
 		h.Boots++
 		h.s.trace(h.ID, "boots")
 		h.spawn()
@@ -121,6 +123,7 @@ func (h *host) off() {
 		return
 	}
 	h.s.trace(h.ID, "loses power")
+	h.offAt = h.s.now
 	for _, name := range h.Names() {
 		h.s.checkDestroyed(h, name, "its node loses power")
 		h.s.noteRunEnded(location{name, h.ID})

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/admin/simhost"
@@ -88,6 +89,7 @@ func (p *process) begin(t *local.Task) {
 		}
 	case rgmanager.Evict:
 		s.checkEviction(p, a)
+		s.graces.evictedAt[a.Victim] = s.now
 		d = between(h.rng, 1, 50)
 	case rgmanager.RebootTask:
 		d = p.rebootTaskBegun(a)
@@ -115,8 +117,9 @@ func (o *op) awaitWitness(a rgmanager.Fence) {
 	switch h := o.p.h; {
 	case o.taken:
 	case o.p.stalledUntil <= h.s.now && h.witnessEnded(a.Victim):
+		managed := func(name string) bool { return o.p.core.Conf().Service(name) != nil } // I1 covers one that is added later
 		h.s.trace(h.ID, "the witness shows that node %d runs nothing", a.Victim)
-		if victim := h.s.host(a.Victim); len(victim.Runs) > 0 {
+		if victim := h.s.host(a.Victim); slices.ContainsFunc(victim.Names(), managed) {
 			h.s.fail("I2", "node %d counts as fenced by its watchdog, and runs %v", a.Victim, victim.Names())
 		}
 		o.taken, o.at, a.Split = true, h.s.now, false
@@ -169,6 +172,10 @@ func (o *op) effect() {
 	h, s := o.p.h, o.p.h.s
 	if f, ok := o.task.Action.(rgmanager.Fence); ok && s.host(f.Victim).how(s.device(f)) == "hangs" && !s.faultsOff {
 		s.after(5000, o.effect)
+		return
+	}
+	if o.awaitsBMC() {
+		s.after(1000, o.effect)
 		return
 	}
 	if !o.p.records.Has(o.task.NeedsRecord()) && s.now < o.began+daemon.RecordWait.Milliseconds() {

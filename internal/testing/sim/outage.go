@@ -12,8 +12,8 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// switchOutages is the state of I27: an outage of the network that ends within outage_timeout stops no guest, unless a
-// quorum could reach its node's fence device during the outage.
+// switchOutages is the state of I27: an outage of the network that ends within outage_timeout stops no guest. With
+// two_node, it must outlast the first fence agent.
 type switchOutages struct {
 	began     bool
 	endsAt    int64
@@ -23,9 +23,6 @@ type switchOutages struct {
 // harmless are the commands beside which I27 is checked.
 var harmless = []string{"brief", "switch", "runs", "migrate", "snapshot", "freeze", "unfreeze", "drain", "undrain", "lock", "unlock", "clock", "guest", "hold"}
 
-// firstAttempt is the time within which a quorum has noticed a loss, and its first fence agent has ended.
-const firstAttempt = 15_000
-
 // rebootSwitch plays `switch MS SKEW [storage]`. All hosts lose each other and the fence devices, and with `storage`
 // also their disks and the witness. The fence devices return after MS, and the hosts within another SKEW.
 func (s *Sim) rebootSwitch(o order) {
@@ -33,7 +30,8 @@ func (s *Sim) rebootSwitch(o order) {
 	skew, _ := strconv.ParseInt(o.args[1], 10, 64)
 	storage, c, sw := slices.Contains(o.args, "storage"), s.conf(), &s.switchOutages
 	rejoined := lasts + skew + timing.Derive(c.Timing()).Membership.Milliseconds()
-	inTime := lasts >= firstAttempt && skew <= timing.PortSkew.Milliseconds() && rejoined <= c.OutageTimeout.Milliseconds()
+	firstAgentFails := lasts >= timing.Derive(c.Timing()).Membership.Milliseconds()+rgmanager.HeadStart.Milliseconds()+agentPatience+1000
+	inTime := (!c.TwoNode || firstAgentFails) && skew <= timing.PortSkew.Milliseconds() && rejoined <= c.OutageTimeout.Milliseconds()
 	sw.excessive = sw.excessive || !inTime || s.now < sw.endsAt+30_000
 	sw.began, sw.endsAt = true, max(sw.endsAt, s.now+lasts+skew)
 	for _, h := range s.hosts {
@@ -73,7 +71,7 @@ func (p *Schedule) addOutages(r *rand.Rand, g generator) {
 			p.addKind(g, pick(r, kind{"migrate VM on N at O", ""}, kind{"snapshot VM", ""}, kind{"freeze VM at N", ""}, kind{"drain at N", ""},
 				kind{"clock N {-7200|7200}", ""}, kind{"guest VM {idle|reports}", ""}), at+between(r, -8000, 8000), 1000)
 		}
-		lasts, skew := between(r, firstAttempt, pick[int64](r, 40_000, 140_000)), pick[int64](r, 0, 20_000, 30_000)
+		lasts, skew := between(r, 1000, pick[int64](r, 40_000, 140_000)), pick[int64](r, 0, 20_000, 30_000)
 		p.add(at, fmt.Sprint("switch ", lasts, " ", skew, pick(r, "", " storage")))
 		at += lasts + skew + 90_000
 	}

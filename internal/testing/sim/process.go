@@ -49,6 +49,7 @@ type process struct {
 	version              int                      // of cluster.conf in force
 	evictionPendingSince map[cluster.NodeID]int64 // since when, by its manager
 	locked               bool                     // by an administrator, as it knew last
+	lifeOf               map[cluster.NodeID]life
 	shown                map[string]string
 	shownWaits           map[cluster.NodeID]shownWait // by victim
 	audible              audibleVictim
@@ -74,7 +75,7 @@ func (h *host) spawn() {
 	h.standIn = nil
 	h.disk.record.BootID, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
-	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, joinedAt: map[cluster.NodeID]int64{}, shown: map[string]string{}, evictionPendingSince: map[cluster.NodeID]int64{}}
+	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, joinedAt: map[cluster.NodeID]int64{}, shown: map[string]string{}, lifeOf: map[cluster.NodeID]life{}, evictionPendingSince: map[cluster.NodeID]int64{}}
 	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
 	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent, self.KeptUntil = h.disk.intent, h.kept
@@ -353,7 +354,7 @@ func (p *process) end(err error) {
 			o.cancel()
 		}
 		for i := range p.core.Conf().Services {
-			if !p.core.Disarmed() && !p.core.RidesOutage(s.time()) {
+			if !p.core.Disarmed() && !p.core.KeepsAtExit(s.time(), err) {
 				p.destroyAtExit(p.core.Conf().Services[i].FullName(), err)
 			}
 		}

@@ -74,11 +74,12 @@ func (s *Sim) witnessAccepts(h *host) bool {
 }
 
 // watchdogSuffices reports whether all other hosts have stored that a host's watchdog is armed. If that host is gone
-// for good, its fence devices need no repair.
+// for good, its fence devices need no repair, unless they switch another host off.
 func (s *Sim) watchdogSuffices(h *host) bool {
 	unaware := func(o *host) bool {
 		return o != h && (o.disk.intent.Watchdogs[h.ID] == 0 || o.release == releases["older"] && s.outageLimit() > 0)
 	}
 	maintained := s.wanted[string(cluster.MaintenanceOn)+" "]
-	return slices.Contains(s.set.fencing, "watchdog") && !s.set.twoNode && !maintained && !slices.ContainsFunc(s.hosts, unaware)
+	miswired := h.how("power") == "wrong"
+	return slices.Contains(s.set.fencing, "watchdog") && !s.set.twoNode && !maintained && !miswired && !slices.ContainsFunc(s.hosts, unaware)
 }

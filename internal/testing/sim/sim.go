@@ -20,6 +20,7 @@ import (
 // Sim is one simulated cluster. Its time is in milliseconds since it began.
 type Sim struct {
 	switchOutages switchOutages
+	downgraded    bool          // a host has run the previous release
 	longestOutage time.Duration // the highest outage_timeout of an update
 
 	// Trace gets every event and action; nil: they are not traced.
@@ -233,7 +234,7 @@ func (s *Sim) convalesce() (quietSince int64) {
 // outlastDelays lets the delays of cluster.conf pass while the cluster waits for a node that is gone.
 func (s *Sim) outlastDelays() {
 	c := s.conf()
-	longest := c.FenceDaemon.PostJoinDelay + timing.Derive(c.Timing()).Watchdog + timing.DeviceTimeout
+	longest := c.FenceDaemon.PostJoinDelay + timing.Derive(c.Timing()).Watchdog + timing.ResetTime(timing.DeviceTimeout)
 	waits := func() bool { return s.anyGone() && (s.inStep() == nil || s.fencing()) }
 	for end := s.now + longest.Milliseconds() + s.outageLimit(); s.now < end && s.broken == nil && waits(); {
 		if s.run(s.now + 5000); !waits() {

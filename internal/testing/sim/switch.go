@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/core/rgmanager"
@@ -26,6 +27,33 @@ var agents = []string{"fails", "anyway", "late", "hangs", "from1", "from2", "lie
 
 // how is the way in which fencing a host by a device goes; empty: it works.
 func (h *host) how(device string) simhost.Outcome { return cmp.Or(h.agent[device], h.agent[""]) }
+
+// reachesDevice reports whether a fence device of a victim answers this host.
+func (h *host) reachesDevice(victim *host, device string) bool {
+	answers := []simhost.Outcome{simhost.Works, simhost.Lies, "wrong", "anyway", "late", simhost.Outcome("from" + h.ID.String())}
+	return !h.portDown() && slices.Contains(answers, victim.how(device))
+}
+
+// agentPatience is how long fence_ipmilan repeats its request to a silent BMC, in milliseconds.
+const agentPatience = 20_000
+
+// awaitsBMC reports whether an agent is still repeating its request.
+func (o *op) awaitsBMC() bool {
+	h, s := o.p.h, o.p.h.s
+	var victim *host
+	switch a := o.task.Action.(type) {
+	case rgmanager.Fence:
+		if s.device(a) == "power" {
+			victim = s.host(a.Victim)
+		}
+	case rgmanager.Inquire:
+		if a.Power && slices.Contains(s.set.fencing, "power") {
+			victim = s.host(a.About)
+		}
+	}
+	silent := victim != nil && (h.portDown() || victim.how("power") == "fails")
+	return silent && s.now < o.began+agentPatience
+}
 
 // device is what a method uses.
 func (s *Sim) device(a rgmanager.Fence) string {
@@ -175,6 +203,7 @@ func (h *host) lose(by *host, device string, leaveOff bool) {
 	default:
 		h.s.trace(h.ID, "is fenced by %d", by.ID)
 		h.off()
+		h.crashed = !leaveOff // the agent has switched it on again
 		if leaveOff {
 			h.s.leftOff(h)
 		} else if h.rng.IntN(2) == 0 {

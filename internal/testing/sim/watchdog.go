@@ -73,9 +73,10 @@ func (h *host) runWatchdog(w *watchdogProcess) {
 		why = "its leases have expired"
 	}
 	// With a device, the reboot hangs, so that the host lasts as long as its promise allows.
-	if h.dog && now-w.petted >= w.conf.WatchdogTimeout || !h.dog && orders.Reboot {
+	if h.dog && now-w.petted >= h.resetTime(w.conf.WatchdogTimeout) || !h.dog && orders.Reboot {
 		s.trace(h.ID, "resets itself: %s", why)
 		h.off()
+		h.crashed = true
 		s.after(between(h.rng, 5000, 40000), h.boot)
 		return
 	}
@@ -94,6 +95,14 @@ func (h *host) runWatchdog(w *watchdogProcess) {
 		pause /= 4
 	}
 	s.after(pause.Milliseconds(), func() { h.runWatchdog(w) })
+}
+
+// resetTime returns how long the host's device takes. That of node 2 counts down twice, which only protocol 15 allows.
+func (h *host) resetTime(timeout time.Duration) time.Duration {
+	if h.ID == 2 && !h.s.downgraded {
+		return timing.ResetTime(timeout)
+	}
+	return timeout
 }
 
 // leaseEnd renews the ring lease, and returns until when the leases let the host's workloads run.
