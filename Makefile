@@ -127,7 +127,7 @@ bench-movedisk: deps-demo build ## measure a disk move beside virsh blockcopy
 	$(LAB_BENCH) '^BenchmarkMoveDisk$$' -benchtime 5x
 bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
-bench-cord: deps-bench build ## measure the failover after a pulled cord beside Pacemaker with sbd
+bench-cord: deps-bench build ## measure the failover of a host that is off, hung or unplugged, beside Pacemaker
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkPulledCord$$/$(ONLY)' -benchtime 1x || exit; done
 bench-fullhost: deps-bench build ## measure the drain and failover of a full node
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x || exit; done

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,39 +20,67 @@ import (
 // cordToken is the token timeout that ccs --setup writes, in milliseconds.
 const cordToken = 3000
 
-// BenchmarkPulledCord takes the power from host2 and from its BMC while host2 runs a guest. Each run builds a new
-// cluster and measures one failover.
+// BenchmarkPulledCord lets host2 fail while it runs a guest. Each run builds a new cluster and measures one failover.
+// Pacemaker has sbd if nothing else can fence the host, and otherwise the same fence devices.
 func BenchmarkPulledCord(b *testing.B) {
-	for _, setting := range []struct {
+	powerOff := func(b *testing.B, h *Host) { must(b, h.PowerOff()) }
+	hang := func(_ *testing.B, h *Host) { h.Signal(syscall.SIGSTOP, everyProcess) }
+	pull := func(b *testing.B, h *Host) {
+		must(b, h.AnswerOnly(b.Context(), h)) // a BMC without power does not even refuse a request
+		powerOff(b, h)
+	}
+	withBMC := func(_ *testing.B, l *Lab, _ time.Duration) pacemaker { return pacemakerWithBMC(l.Hosts[1]) }
+	for _, c := range []struct {
 		name     string
+		fail     func(*testing.B, *Host)
 		watchdog time.Duration
 		nodes    int
-		cman, rm string // attributes in cluster.conf, if they differ from those of ccs --setup
+		edits    []string // of the file of ccs --setup
+		peer     func(*testing.B, *Lab, time.Duration) pacemaker
 	}{
-		{"default", timing.DeviceTimeout, 2, "", ""},
-		{"three", timing.DeviceTimeout, 3, "", ""},
-		{"short", timing.DeviceTimeout, 2, "", `outage_timeout="0"`},
-		{"fast", 5 * time.Second, 2, `quorum_dev_poll="3000"`, `outage_timeout="0" watchdog_timeout="5"`},
+		{"off", powerOff, timing.DeviceTimeout, 2, nil, withBMC},
+		{"off-three", powerOff, timing.DeviceTimeout, 3, nil, nil},
+		{"hung", hang, timing.DeviceTimeout, 2, nil, withBMC},
+		{"hung-three", hang, timing.DeviceTimeout, 3, nil, nil},
+		{"cord", pull, timing.DeviceTimeout, 2, nil, pacemakerWithSBD},
+		{"cord-three", pull, timing.DeviceTimeout, 3, nil, nil},
+		{"pdu", pull, timing.DeviceTimeout, 2, withPDU, pacemakerWithPDU},
+		{"short", pull, timing.DeviceTimeout, 2, []string{`outage_timeout="180"`, `outage_timeout="0"`}, nil},
+		{"fast", pull, 5 * time.Second, 2, []string{`outage_timeout="180"`, `outage_timeout="0" watchdog_timeout="5"`, "<totem", `<cman quorum_dev_poll="3000"/><totem`}, pacemakerWithSBD},
 	} {
-		b.Run(setting.name+"/fangnetz", func(b *testing.B) {
-			l := cordRack(b, setting.nodes, setting.watchdog)
-			startCordCluster(b, l, setting.cman, setting.rm)
-			measurePulledCord(b, l, fencedByCmand)
+		b.Run(c.name+"/fangnetz", func(b *testing.B) {
+			l := cordRack(b, c.nodes, c.watchdog)
+			startCordCluster(b, l, c.edits)
+			measureFailure(b, l, c.fail, fencedByCmand)
 		})
-		if setting.rm == "" {
-			b.Run(setting.name+"/with-bmc", func(b *testing.B) {
-				l := cordRack(b, setting.nodes, setting.watchdog)
-				startCordCluster(b, l, "", "")
-				measurePowerCut(b, l, fencedByCmand)
+		if c.peer != nil {
+			b.Run(c.name+"/pacemaker", func(b *testing.B) {
+				l := cordRack(b, c.nodes, c.watchdog)
+				must(b, l.Hosts[0].WriteFile("/usr/sbin/fence_timed", timed("fence_ipmilan"), 0o755))
+				pacemakerGuest(b, l.Hosts, Guest{Name: "vm2", Unit: 2}, cordToken, c.peer(b, l, c.watchdog))
+				measureFailure(b, l, c.fail, fencedByPacemaker)
 			})
-			continue // sbd has no counterpart of outage_timeout
 		}
-		b.Run(setting.name+"/pacemaker", func(b *testing.B) {
-			l := cordRack(b, setting.nodes, setting.watchdog)
-			pacemakerGuest(b, l.Hosts, Guest{Name: "vm2", Unit: 2}, cordToken, pacemakerWithSBD(b, l, setting.watchdog))
-			measurePulledCord(b, l, fencedBySBD)
-		})
 	}
+}
+
+// outlet is the state of a PDU's outlet for fence_dummy. It is on after the cord has been pulled.
+const outlet = "/run/outlet"
+
+var withPDU = []string{
+	`<method name="watchdog">`, `<method name="pdu"><device name="pdu"/></method><method name="watchdog">`,
+	"</fencedevices>", `<fencedevice name="pdu" agent="fence_dummy" status_file="` + outlet + `"/></fencedevices>`,
+}
+
+func pacemakerWithPDU(b *testing.B, l *Lab, _ time.Duration) pacemaker {
+	must(b, l.Hosts[0].WriteFile("/usr/sbin/fence_pdu", timed("fence_dummy"), 0o755))
+	p, victim := pacemakerWithBMC(l.Hosts[1]), l.Hosts[1].Name
+	p.resources += `<primitive id="pdu" class="stonith" type="fence_pdu"><meta_attributes id="pdu-meta">` + nvpairs("is-managed=false") +
+		`</meta_attributes><instance_attributes id="pdu-settings"><nvpair id="pdu-file" name="status_file" value="` + outlet + `"/>` +
+		`<nvpair id="pdu-hosts" name="pcmk_host_list" value="` + victim + `"/></instance_attributes></primitive>`
+	p.topology = fmt.Sprintf(`<fencing-topology><fencing-level id="f1" target="%s" index="1" devices="power"/>`+
+		`<fencing-level id="f2" target="%[1]s" index="2" devices="pdu"/></fencing-topology>`, victim)
+	return p
 }
 
 // sbdDisk is a shared disk of the hosts of cordRack.
@@ -66,15 +95,13 @@ func cordRack(b *testing.B, nodes int, watchdog time.Duration) *Lab {
 		h.AddWatchdog(watchdog)
 	}
 	must(b, l.PowerOn(b.Context()))
+	must(b, l.Hosts[0].WriteFile(outlet, "on", 0o644))
 	return l
 }
 
 // startCordCluster runs vm2 on host2, with the file of ccs --setup.
-func startCordCluster(b *testing.B, l *Lab, cman, rm string) {
-	text := string(setup.Recommended("cord", setupNodes(l.Hosts), sbdDisk))
-	if rm != "" {
-		text = strings.NewReplacer(`outage_timeout="180"`, rm, "<totem", "<cman "+cman+"/><totem").Replace(text)
-	}
+func startCordCluster(b *testing.B, l *Lab, edits []string) {
+	text := strings.NewReplacer(edits...).Replace(string(setup.Recommended("cord", setupNodes(l.Hosts), sbdDisk)))
 	text = strings.Replace(text, "/>\n</cluster>", `><vm name="vm2" autostart="0"/></rm></cluster>`, 1)
 	run(b, l.Hosts[0], "sh", "-c", "echo y | mkqdisk -l cord -c "+sbdDisk)
 	for _, h := range l.Hosts {
@@ -100,20 +127,22 @@ func fencedByCmand(b *testing.B, survivor *Host) time.Time {
 	return at
 }
 
-// timedSBDAgent is fence_sbd with a log of the times at which it has fenced a node, in microseconds.
-const timedSBDAgent = `#!/bin/bash
-[ $# = 0 ] || exec /usr/sbin/fence_sbd "$@"
+// timed returns a fence agent with a log of the times at which it has fenced a node, in microseconds.
+func timed(agent string) string {
+	return fmt.Sprintf(`#!/bin/bash
+[ $# = 0 ] || exec /usr/sbin/%s "$@"
 input=$(cat)
-/usr/sbin/fence_sbd <<<"$input" || exit
-[[ $input != *action=reboot* ]] || echo ${EPOCHREALTIME/./} >>/run/fence-times
-`
+/usr/sbin/%[1]s <<<"$input" || exit
+[[ $input != *action=reboot* && $input != *action=off* ]] || echo ${EPOCHREALTIME/./} >>/run/fence-times
+`, agent)
+}
 
 // pacemakerWithSBD returns a cluster whose only fence device is sbd on a shared disk, so it loses no time on the BMC.
 // msgwait is twice the watchdog timeout, as sbd(8) recommends. The option -T omits the ioctl that sets the timeout.
 func pacemakerWithSBD(b *testing.B, l *Lab, watchdog time.Duration) pacemaker {
 	for _, h := range l.Hosts {
 		confineSBD(b, h)
-		must(b, h.WriteFile("/usr/sbin/fence_timed", timedSBDAgent, 0o755))
+		must(b, h.WriteFile("/usr/sbin/fence_timed", timed("fence_sbd"), 0o755))
 	}
 	seconds := int(watchdog.Seconds())
 	run(b, l.Hosts[0], "sbd", "-d", sbdDisk, "-1", strconv.Itoa(seconds), "-4", strconv.Itoa(2*seconds), "create")
@@ -150,22 +179,17 @@ func confineSBD(b *testing.B, h *Host) {
 	}
 }
 
-func fencedBySBD(b *testing.B, survivor *Host) time.Time {
+func fencedByPacemaker(b *testing.B, survivor *Host) time.Time {
 	micros, err := strconv.ParseInt(strings.TrimSpace(run(b, survivor, "cat", "/run/fence-times")), 10, 64)
 	must(b, err)
 	return time.UnixMicro(micros)
 }
 
-func measurePulledCord(b *testing.B, l *Lab, fencedAt func(*testing.B, *Host) time.Time) {
-	must(b, l.Hosts[1].AnswerOnly(b.Context(), l.Hosts[1])) // a BMC without power does not even refuse a request
-	measurePowerCut(b, l, fencedAt)
-}
-
-// measurePowerCut also reports the load average, because a busy machine adds to every figure.
-func measurePowerCut(b *testing.B, l *Lab, fencedAt func(*testing.B, *Host) time.Time) {
-	survivor, victim := l.Hosts[0], l.Hosts[1]
+// measureFailure also reports the load average, because a busy machine adds to every figure.
+func measureFailure(b *testing.B, l *Lab, fail func(*testing.B, *Host), fencedAt func(*testing.B, *Host) time.Time) {
+	survivor := l.Hosts[0]
 	cut := time.Now()
-	must(b, victim.PowerOff())
+	fail(b, l.Hosts[1])
 	started := awaitRecovery(b, survivor, cut)
 	fenced := fencedAt(b, survivor)
 	if fenced.Before(cut) || started.Before(fenced) {

@@ -49,7 +49,7 @@ func startPacemaker(b *testing.B, hosts []*Host, n int) {
 
 // pacemaker is a cluster: lines of corosync.conf's totem section, sections of the CIB, and shell commands that run
 // between the starts of corosync and Pacemaker.
-type pacemaker struct{ totem, options, resources, constraints, prepare string }
+type pacemaker struct{ totem, options, resources, constraints, topology, prepare string }
 
 // nvpairs converts settings of the form name=value.
 func nvpairs(settings ...string) (xml string) {
@@ -69,7 +69,7 @@ func (p pacemaker) start(b *testing.B, hosts []*Host, n int) {
 	quickSetup := nvpairs("dc-deadtime=3s", "load-threshold=10000%")
 	cib := `<cib validate-with="pacemaker-3.0" admin_epoch="1" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="cib-bootstrap-options">` + p.options + quickSetup + `</cluster_property_set></crm_config>
-<nodes/><resources>` + p.resources + `</resources><constraints>` + p.constraints + `</constraints></configuration><status/></cib>`
+<nodes/><resources>` + p.resources + `</resources><constraints>` + p.constraints + `</constraints>` + p.topology + `</configuration><status/></cib>`
 	votes := "provider: corosync_votequorum\n"
 	if len(hosts) == 2 {
 		votes += "two_node: 1\n"

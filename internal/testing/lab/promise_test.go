@@ -41,7 +41,7 @@ func TestFrozenGuestOutlivesThePair(t *testing.T) {
 func TestWitnessDisprovesTheBMC(t *testing.T) {
 	prereq.Long(t)
 	p := newWitnessPair(t, "vm1")
-	p.form(t)
+	p.form(t, noOutageTimeout...) // otherwise the BMC of a node with a heartbeat is not used
 	loser := p.awaitWhole(t)
 	p.place(t, loser, p.guests...)
 	loser.SetSwitch(Switch{Lies: true})

@@ -60,7 +60,7 @@ func (p *witnessPair) rebootSwitch(t *testing.T, outage, skew time.Duration, sto
 	p.awaitWhole(t)
 }
 
-// TestSwitchReboot is a short outage of three nodes, in which one cmand restarts.
+// TestSwitchReboot is a short outage of three nodes, in which one cmand restarts. Then one cable is replugged.
 func TestSwitchReboot(t *testing.T) {
 	p := defaultCluster(t, 3)
 	p.rebootSwitch(t, 15*time.Second, 5*time.Second, false, p.host1, func() {
@@ -71,6 +71,7 @@ func TestSwitchReboot(t *testing.T) {
 		p.endUnit(t, p.host2)
 		p.startUnit(t, p.host2)
 	})
+	p.outlast(t, hiccups[0])
 }
 
 func TestSwitchOutagesOfTwo(t *testing.T) {
