@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,6 +21,13 @@ type Link struct {
 	Carrier  bool
 	Parent   string // the link on which a macvtap device or a VLAN is based
 	AltNames []string
+	Index    int
+	Address  string // the raw hardware address
+	// Foreign is set if the link's peer or parent is in another network namespace.
+	Foreign bool
+	// ForwardDelay is the time of each of the two states in which the kernel's STP blocks a new port of a bridge. It
+	// is 0 without that STP.
+	ForwardDelay time.Duration
 }
 
 // Links are the interfaces of a node.
@@ -39,12 +47,15 @@ func (all Links) Named(name string) (Link, bool) {
 // Uplinks returns the ports of a bridge that lead to the network. In a container, the network card is a veth.
 func (all Links) Uplinks(bridge Link) (uplinks Links) {
 	for _, port := range all {
-		card := port.Kind == "veth" && cardName.MatchString(port.Name)
-		if bridge.Kind == "bridge" && port.Master == bridge.Name && (card || !slices.Contains(GuestPorts, port.Kind)) {
+		if bridge.Kind == "bridge" && port.Master == bridge.Name && port.leadsOut() {
 			uplinks = append(uplinks, port)
 		}
 	}
 	return uplinks
+}
+
+func (l Link) leadsOut() bool {
+	return !slices.Contains(GuestPorts, l.Kind) || l.Kind == "veth" && cardName.MatchString(l.Name)
 }
 
 var cardName = regexp.MustCompile(`^(eth|host)\d+$`)
@@ -76,9 +87,15 @@ func Read() (all Links, err error) {
 			continue
 		}
 		index, flags, attributes := m.Data[4:8], binary.NativeEndian.Uint32(m.Data[8:]), m.Data[unix.SizeofIfInfomsg:]
+		info := netlinkAttribute(attributes, unix.IFLA_LINKINFO)
 		l := Link{Name: unix.ByteSliceToString(netlinkAttribute(attributes, unix.IFLA_IFNAME)),
-			Kind: unix.ByteSliceToString(netlinkAttribute(netlinkAttribute(attributes, unix.IFLA_LINKINFO), unix.IFLA_INFO_KIND)),
-			Up:   flags&unix.IFF_UP != 0, Carrier: flags&unix.IFF_LOWER_UP != 0}
+			Kind: unix.ByteSliceToString(netlinkAttribute(info, unix.IFLA_INFO_KIND)),
+			Up:   flags&unix.IFF_UP != 0, Carrier: flags&unix.IFF_LOWER_UP != 0,
+			Index: int(binary.NativeEndian.Uint32(index)), Address: string(netlinkAttribute(attributes, unix.IFLA_ADDRESS)),
+			Foreign: netlinkAttribute(attributes, unix.IFLA_LINK_NETNSID) != nil}
+		if l.Kind == "bridge" {
+			l.ForwardDelay = forwardDelay(netlinkAttribute(info, unix.IFLA_INFO_DATA))
+		}
 		for alt := range netlinkAttributes(netlinkAttribute(attributes, unix.IFLA_PROP_LIST), unix.IFLA_ALT_IFNAME) {
 			l.AltNames = append(l.AltNames, unix.ByteSliceToString(alt))
 		}
@@ -87,9 +104,22 @@ func Read() (all Links, err error) {
 		parents = append(parents, string(netlinkAttribute(attributes, unix.IFLA_LINK)))
 	}
 	for i, master := range masters {
-		all[i].Master, all[i].Parent = names[master], names[parents[i]]
+		all[i].Master = names[master]
+		if !all[i].Foreign {
+			all[i].Parent = names[parents[i]]
+		}
 	}
 	return all, err
+}
+
+// forwardDelay reads Link.ForwardDelay from the attributes of a bridge.
+func forwardDelay(bridge []byte) time.Duration {
+	const kernelSTP = 1 // 2 is a daemon such as mstpd, which knows edge ports
+	state, delay := netlinkAttribute(bridge, unix.IFLA_BR_STP_STATE), netlinkAttribute(bridge, unix.IFLA_BR_FORWARD_DELAY)
+	if len(state) < 4 || len(delay) < 4 || binary.NativeEndian.Uint32(state) != kernelSTP {
+		return 0
+	}
+	return time.Duration(binary.NativeEndian.Uint32(delay)) * 10 * time.Millisecond
 }
 
 // netlinkAttribute returns the value of the first attribute of a type, or nil.
