@@ -23,13 +23,22 @@ func (m MiB) Bytes() float64 { return float64(m) * (1 << 20) }
 type Size struct {
 	Memory MiB `json:"memory_mib"`
 	CPUs   int `json:"cpus"`
+	// HugePages is the part of Memory that a host keeps for huge pages, or that a VM takes from them.
+	HugePages MiB `json:"huge_pages_mib,omitempty" since:"15"`
 }
 
 // Plus returns the sum of two sizes.
-func (s Size) Plus(o Size) Size { return Size{s.Memory + o.Memory, s.CPUs + o.CPUs} }
+func (s Size) Plus(o Size) Size {
+	return Size{s.Memory + o.Memory, s.CPUs + o.CPUs, s.HugePages + o.HugePages}
+}
 
-// Max returns the larger memory and the larger CPU count of two sizes.
-func (s Size) Max(o Size) Size { return Size{max(s.Memory, o.Memory), max(s.CPUs, o.CPUs)} }
+// Negated returns the size that Plus adds in order to take s away.
+func (s Size) Negated() Size { return Size{-s.Memory, -s.CPUs, -s.HugePages} }
+
+// Max returns the larger of two sizes in each dimension.
+func (s Size) Max(o Size) Size {
+	return Size{max(s.Memory, o.Memory), max(s.CPUs, o.CPUs), max(s.HugePages, o.HugePages)}
+}
 
 // Guest is a libvirt domain on one node.
 type Guest struct {
@@ -43,14 +52,28 @@ type Capacity struct {
 	Host Size `json:"host"`
 	// Usable is the memory for VMs: the host's memory minus memory_reserve, scaled by memory_overcommit.
 	Usable MiB `json:"usable_mib"`
+	// HugePages is the part of Usable that only VMs with huge pages can use.
+	HugePages MiB `json:"huge_pages_mib,omitempty"`
 	// Allocated counts running VMs, managed or not, and starts and migrations in progress.
 	Allocated Size `json:"allocated"`
 	// Unmanaged are the node's domains that cluster.conf does not list, sorted by name.
 	Unmanaged []Guest `json:"unmanaged,omitempty"`
 }
 
-// Free returns the memory that further VMs can use. It is negative on an overcommitted node.
-func (c Capacity) Free() MiB { return c.Usable - c.Allocated.Memory }
+// IdleHugePages returns the part of Usable that is in huge pages which no VM uses.
+func (c Capacity) IdleHugePages() MiB { return max(0, c.HugePages-c.Allocated.HugePages) }
+
+// Free returns the memory that further VMs without huge pages can use. It is negative on an overcommitted node.
+func (c Capacity) Free() MiB { return c.Usable - c.Allocated.Memory - c.IdleHugePages() }
+
+// FreeFor returns the memory that a further VM of some size can use.
+func (c Capacity) FreeFor(vm Size) MiB {
+	huge := min(vm.HugePages, c.IdleHugePages())
+	if huge > 0 && huge == vm.Memory { // it takes none of the other memory, however scarce that is
+		return max(0, c.Free()) + c.IdleHugePages()
+	}
+	return c.Free() + huge
+}
 
 // Violation lists the services of an anti-affinity group that share a node.
 type Violation struct {

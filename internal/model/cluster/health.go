@@ -30,6 +30,8 @@ const (
 	NeedReplica     NeedKind = "DRBD device"  // a DRBD replica that is up to date
 	NeedCurrentDisk NeedKind = "current disk" // the shared image itself, and not a local file at its path
 	NeedUplink      NeedKind = "uplink"       // the network link behind a bridge or macvtap interface
+	NeedCD          NeedKind = "CD-ROM image" // the image in a drive
+	NeedMedium      NeedKind = "medium"       // a deleted CD image, without which the VM can start
 	NeedLibvirt     NeedKind = "libvirt"      // a libvirtd that responds
 	NeedSystemDisk  NeedKind = "system disk"  // writable directories for cmand, corosync and libvirt
 	NeedLogin       NeedKind = "login"        // an SSH login to the named node, for migrations
@@ -99,6 +101,17 @@ type NodeHealth struct {
 	Rivals map[string][]string `json:",omitempty"`
 	// Degraded lists the multipath devices that have lost some of their paths.
 	Degraded []string `json:",omitempty"`
+	// Wired lists the bridges and interfaces of VMs that have an uplink, with or without a carrier. It is sorted.
+	Wired []string `json:",omitempty" since:"15"`
+	// Portless has the bridges without an uplink. It is not replicated: an entry moves to Problems only if the
+	// bridge is not isolated on purpose, which the other nodes show.
+	Portless []Problem `json:"-"`
+}
+
+// PortlessProblem is the problem of VMs whose bridge, or the bridge below their interface, lacks its uplink.
+func PortlessProblem(link string, services ...string) Problem {
+	return Problem{Need: Need{Kind: NeedUplink, Name: link}, Severity: Failing, Services: services,
+		Text: "VMs on " + link + " cannot reach the network (" + link + " has no uplink port, but has one on another node)"}
 }
 
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
@@ -106,7 +119,13 @@ func IsTree(service string) bool { return strings.HasPrefix(service, "service:")
 
 // Protocol14 returns the part of the report that release 0.7 knows.
 func (h NodeHealth) Protocol14() NodeHealth {
-	h.Services = maps.Clone(h.Services)
+	h.Services, h.Wired = maps.Clone(h.Services), nil
+	h.Problems = slices.Clone(h.Problems)
+	for i, p := range h.Problems {
+		if p.Need.Kind == NeedMedium {
+			h.Problems[i].Need.Kind = NeedCD
+		}
+	}
 	for name, facts := range h.Services {
 		facts.Disks = nil
 		h.Services[name] = facts
@@ -126,7 +145,11 @@ func CPUWarning(from, to string) string {
 func (h NodeHealth) Equal(other NodeHealth) bool {
 	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
 	sameDisks := slices.Equal(h.Locked, other.Locked) && slices.Equal(h.Degraded, other.Degraded) && maps.EqualFunc(h.Rivals, other.Rivals, slices.Equal)
-	return sameCPU && sameDisks && h.Hooks == other.Hooks && maps.EqualFunc(h.Services, other.Services, ServiceFacts.Equal) && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
-		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
-	})
+	sameLinks := slices.Equal(h.Wired, other.Wired) && slices.EqualFunc(h.Portless, other.Portless, Problem.equal)
+	sameServices := h.Hooks == other.Hooks && maps.EqualFunc(h.Services, other.Services, ServiceFacts.Equal)
+	return sameCPU && sameDisks && sameLinks && sameServices && slices.EqualFunc(h.Problems, other.Problems, Problem.equal)
+}
+
+func (p Problem) equal(o Problem) bool {
+	return p.Need == o.Need && p.Severity == o.Severity && p.Text == o.Text && slices.Equal(p.Services, o.Services)
 }

@@ -34,7 +34,7 @@ func (mv Move) Forbids(p *Problem) bool {
 
 // The kinds of needs that stand for a VM's disks and boot images. The check of the disks has not run if the VM's
 // configuration or definition is unusable.
-var diskKinds = []NeedKind{"disk", "CD-ROM image", "backing file", "backing chain", "data file", "image", "file", "volume",
+var diskKinds = []NeedKind{"disk", NeedCD, "backing file", "backing chain", "data file", "image", "file", "volume",
 	"storage pool", "shared directory", "UEFI variable store", "kernel", "initrd", "configuration", "definition"}
 
 // LeftToLibvirt reports whether a problem only predicts that libvirt will refuse the VM, for example because of

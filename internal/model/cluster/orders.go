@@ -29,6 +29,9 @@ func OrdersOf(ctx context.Context) Orders {
 	return o
 }
 
+// ErrHasMedium matches the error of a start whose VM could do without one of its CD images.
+var ErrHasMedium = errors.New("the VM has a CD image")
+
 // ErrLacking matches the error of a start that has lacked a device or a link, and can therefore succeed later without
 // a repair of the service.
 var ErrLacking = errors.New("a device or a link is missing")

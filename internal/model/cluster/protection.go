@@ -50,6 +50,7 @@ const (
 	RiskOvercommit RiskKind = "overcommit" // the default placement policy restarts the VM on a node that lacks the memory
 	RiskUnshared   RiskKind = "unshared"   // the VM has a local disk, so it restarts without its current data
 	RiskNetwork    RiskKind = "network"    // the VM restarts on a node that has lost an uplink
+	RiskMedium     RiskKind = "medium"     // the VM restarts with an empty CD drive
 	RiskPlacement  RiskKind = "placement"  // no node is eligible and ready
 )
 
@@ -63,6 +64,8 @@ func (r Risk) String() string {
 		effect = "will restart without current data"
 	case RiskNetwork:
 		effect = "will restart without a network"
+	case RiskMedium:
+		effect = "will restart with an empty CD drive"
 	case RiskOvercommit:
 		effect = "will restart without enough memory"
 	}

@@ -51,6 +51,8 @@ type RecordRole struct {
 	Quiet     bool          // the VM has no operation in progress, is not frozen, and is not running on the node
 	Disabled  bool          // the service is disabled
 	Unwatched bool          // the VM has been outside cluster.conf, and the holder has not looked at it since
+	// Offered is set if the VM is down and its holder is off. The node then keeps a definition for virsh edit.
+	Offered bool
 	// HolderAbsent is set for a disabled VM if the holder of its newest generation is not a member.
 	HolderAbsent bool
 }

@@ -37,6 +37,15 @@ func (p Placement) Usable(host cluster.MiB) cluster.MiB {
 	return max(0, host-reserve) * cluster.MiB(100+p.ExtraPercent) / 100
 }
 
+// UsableHugePages returns how much of a host's huge pages is part of Placement.Usable. An explicit memory_reserve may
+// already stand for them.
+func (p Placement) UsableHugePages(pool cluster.MiB) cluster.MiB {
+	if p.Reserve != nil {
+		return max(0, pool-*p.Reserve)
+	}
+	return pool
+}
+
 func (r *reader) placement(rm *etree.Element) (p Placement) {
 	policy, given := attr(rm, "placement")
 	p.ByMemory = policy == "memory"

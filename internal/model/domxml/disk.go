@@ -19,6 +19,9 @@ type Disk struct {
 	Target struct {
 		Dev string `xml:"dev,attr"`
 	} `xml:"target"`
+	Boot struct {
+		Order string `xml:"order,attr"`
+	} `xml:"boot"`
 	credentials
 	Backing   *Disk   `xml:"backingStore"`
 	Mirror    *Mirror `xml:"mirror"`

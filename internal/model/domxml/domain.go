@@ -28,6 +28,9 @@ type Domain struct {
 			Type string `xml:"type,attr"` // rom, pflash
 			Path string `xml:",chardata"`
 		} `xml:"loader"`
+		Boot []struct {
+			Dev string `xml:"dev,attr"` // hd, cdrom, fd, network
+		} `xml:"boot"`
 		NVRAM NVRAM `xml:"nvram"` // Parse also sets it from VarStore
 		// VarStore replaces NVRAM for QEMU's uefi-vars device, from libvirt 12.1.
 		VarStore *struct {
@@ -37,6 +40,8 @@ type Domain struct {
 	} `xml:"os"`
 	OnReboot     string       `xml:"on_reboot"`
 	CPU          cpu          `xml:"cpu"`
+	ACPI         Present      `xml:"features>acpi"`
+	Sleep        switched     `xml:"pm>suspend-to-mem"`
 	HugePages    *hugePages   `xml:"memoryBacking>hugepages"`
 	MemorySource typed        `xml:"memoryBacking>source"`
 	Emulator     string       `xml:"devices>emulator"`
@@ -66,6 +71,16 @@ func Parse(definition string) (Domain, error) {
 // SeesHostCPU reports whether the guest gets the host's CPU, for which libvirt checks no migration.
 func (d *Domain) SeesHostCPU() bool {
 	return d.CPU.Mode == "host-passthrough" || d.CPU.Mode == "maximum" && d.Type == "kvm"
+}
+
+// MaySleep reports whether the guest can suspend itself to RAM. QEMU offers that on x86 unless it is switched off.
+func (d *Domain) MaySleep() bool {
+	x86 := slices.Contains([]string{"", "x86_64", "i686"}, d.OS.Type.Arch)
+	return x86 && bool(d.ACPI) && d.Sleep.Enabled != "no"
+}
+
+type switched struct {
+	Enabled string `xml:"enabled,attr"`
 }
 
 // Secret refers to a libvirt secret by UUID, or by type and usage.
@@ -119,6 +134,7 @@ type hugePages struct {
 }
 
 type filesystem struct {
+	Driver typed `xml:"driver"`
 	Source struct {
 		Dir string `xml:"dir,attr"`
 	} `xml:"source"`
@@ -136,9 +152,16 @@ type Interface struct {
 	MAC struct {
 		Address string `xml:"address,attr"`
 	} `xml:"mac"`
-	Model   typed       `xml:"model"`
-	Teaming typed       `xml:"teaming"`
-	Filters []FilterRef `xml:"filterref"`
+	Target struct {
+		Dev string `xml:"dev,attr"` // the host's tap or macvtap device
+	} `xml:"target"`
+	Link struct {
+		State string `xml:"state,attr"`
+	} `xml:"link"`
+	VirtualPort typed       `xml:"virtualport"`
+	Model       typed       `xml:"model"`
+	Teaming     typed       `xml:"teaming"`
+	Filters     []FilterRef `xml:"filterref"`
 }
 
 // FilterRef names a network filter.

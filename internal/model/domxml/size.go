@@ -13,21 +13,39 @@ import (
 // <memory> rather than <currentMemory>, because a guest can use all of <memory> until its balloon driver
 // loads.
 func SizeOf(definition string) cluster.Size {
-	var d struct {
-		Memory  amount   `xml:"memory"`
-		Devices []amount `xml:"devices>memory>target>size"`
-		Cells   []struct {
-			Amount uint64 `xml:"memory,attr"`
-			Unit   string `xml:"unit,attr"`
-		} `xml:"cpu>numa>cell"`
-		VCPU struct {
-			Max     uint16 `xml:",chardata"`
-			Current uint16 `xml:"current,attr"`
-		} `xml:"vcpu"`
-	}
+	var d sizes
 	if xml.Unmarshal([]byte(definition), &d) != nil {
 		return cluster.Size{}
 	}
+	return d.total()
+}
+
+// SizeOfStatus is SizeOf for libvirt's status file of a running domain.
+func SizeOfStatus(text string) cluster.Size {
+	var status struct {
+		Domain sizes `xml:"domain"`
+	}
+	if xml.Unmarshal([]byte(text), &status) != nil {
+		return cluster.Size{}
+	}
+	return status.Domain.total()
+}
+
+type sizes struct {
+	Memory    amount   `xml:"memory"`
+	HugePages Present  `xml:"memoryBacking>hugepages"`
+	Devices   []amount `xml:"devices>memory>target>size"`
+	Cells     []struct {
+		Amount uint64 `xml:"memory,attr"`
+		Unit   string `xml:"unit,attr"`
+	} `xml:"cpu>numa>cell"`
+	VCPU struct {
+		Max     uint16 `xml:",chardata"`
+		Current uint16 `xml:"current,attr"`
+	} `xml:"vcpu"`
+}
+
+func (d sizes) total() cluster.Size {
 	var numa cluster.MiB
 	for _, cell := range d.Cells {
 		numa += Memory(cell.Amount, cell.Unit)
@@ -39,7 +57,11 @@ func SizeOf(definition string) cluster.Size {
 			numa += Memory(device.Amount, device.Unit)
 		}
 	}
-	return cluster.Size{Memory: max(numa, Memory(d.Memory.Amount, d.Memory.Unit)), CPUs: int(cmp.Or(d.VCPU.Current, d.VCPU.Max, 1))}
+	size := cluster.Size{Memory: max(numa, Memory(d.Memory.Amount, d.Memory.Unit)), CPUs: int(cmp.Or(d.VCPU.Current, d.VCPU.Max, 1))}
+	if d.HugePages {
+		size.HugePages = size.Memory
+	}
+	return size
 }
 
 type amount struct {

@@ -21,9 +21,14 @@ func TestSizeOf(t *testing.T) {
 		`<memory>-1</memory>`:                       "{0 MiB 0}",
 		`<memory>`:                                  "{0 MiB 0}",
 	} {
-		if got := fmt.Sprint(SizeOf("<domain>" + body + "</domain>")); got != want {
-			t.Errorf("%s: got %s, want %s", body, got, want)
+		size := SizeOf("<domain>" + body + "</domain>")
+		if got := fmt.Sprintf("{%v %d}", size.Memory, size.CPUs); got != want || size.HugePages != 0 {
+			t.Errorf("%s: got %v, want %s", body, size, want)
 		}
+	}
+	const status = `<domstatus><domain><memory unit="G">2</memory><memoryBacking><hugepages/></memoryBacking></domain></domstatus>`
+	if got := SizeOfStatus(status); got.Memory != 2048 || got.HugePages != 2048 {
+		t.Errorf("a running VM with huge pages: got %v", got)
 	}
 }
 

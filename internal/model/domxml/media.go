@@ -1,0 +1,63 @@
+package domxml
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// BootsFromDisk reports whether the firmware tries a hard disk before any drive that has a medium.
+func (d *Domain) BootsFromDisk() bool {
+	drives := slices.DeleteFunc(slices.Clone(d.Disks), func(e Disk) bool { return e.Image() == "" })
+	if slices.ContainsFunc(d.Disks, func(e Disk) bool { return e.bootOrder() > 0 }) {
+		drives = slices.DeleteFunc(drives, func(e Disk) bool { return e.bootOrder() == 0 })
+		return len(drives) > 0 && slices.MinFunc(drives, func(a, b Disk) int { return a.bootOrder() - b.bootOrder() }).bootClass() == "hd"
+	}
+	has := func(class string) bool {
+		return slices.ContainsFunc(drives, func(e Disk) bool { return e.bootClass() == class })
+	}
+	for _, boot := range d.OS.Boot {
+		if has(boot.Dev) {
+			return boot.Dev == "hd"
+		}
+	}
+	return len(d.OS.Boot) == 0 && has("hd")
+}
+
+func (d Disk) bootOrder() int {
+	n, _ := strconv.Atoi(d.Boot.Order) // libvirt refuses any other text
+	return n
+}
+
+// bootClass returns the name of a drive's kind in <os><boot>.
+func (d Disk) bootClass() string {
+	switch d.Device {
+	case "cdrom":
+		return "cdrom"
+	case "floppy":
+		return "fd"
+	}
+	return "hd"
+}
+
+// Dispensable reports whether the VM may start without one of its disks, if that has been deleted: the disk is a CD
+// image in a file, the VM boots from another disk, and no startupPolicy decides.
+func (d *Domain) Dispensable(disk Disk) bool {
+	inFile := disk.Source.Volume != "" || disk.Source.File != "" && !strings.HasPrefix(disk.Source.File, "/dev/")
+	return disk.Device == "cdrom" && inFile && disk.Source.Policy == "" && d.BootsFromDisk()
+}
+
+// Eject empties the drives that hold one of some images, if they are Dispensable. It reports whether there was one.
+func (d *Document) Eject(images []string) (changed bool) {
+	for i, disk := range d.Disks {
+		if slices.Contains(images, disk.Image()) && d.Dispensable(disk) {
+			d.disk(i).CreateAttr("type", "file")
+			removeChildren(d.disk(i), "source", "backingStore")
+			changed = true
+		}
+	}
+	if changed {
+		d.Domain, _ = Parse(d.String()) // cannot fail, because the XML was valid before the edit
+	}
+	return changed
+}
