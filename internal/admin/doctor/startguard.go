@@ -23,8 +23,12 @@ func startGuard(_ context.Context, h *host, out *notes) error {
 	for _, m := range h.vms() {
 		vm := diskuse.Of(m.domain, vmrecord.Unresolved) // the storage may hang
 		vm.Service, vm.Name = m.FullName(), m.Name
-		if rivals := vm.Rivals(earlier); len(rivals) > 0 {
+		if rivals := vm.Only(func(i diskuse.Image) bool { return !i.Variables }).Rivals(earlier); len(rivals) > 0 {
 			out.warn("virsh domblklist "+cluster.ShellWord(m.Name), "%s has a disk of %s that is not shareable, so only one of them can run", vm.Service, strings.Join(rivals, ", "))
+		}
+		if rivals := vm.Only(func(i diskuse.Image) bool { return i.Variables }).Rivals(earlier); len(rivals) > 0 {
+			out.warn("virsh edit "+cluster.ShellWord(m.Name)+" # while it is disabled, on its last node: copy the file in <nvram>, and name the copy there",
+				"%s has the UEFI variable store of %s, so one would overwrite the other's variables on a common node", vm.Service, strings.Join(rivals, ", "))
 		}
 		earlier = append(earlier, vm)
 	}

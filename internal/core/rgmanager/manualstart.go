@@ -138,6 +138,6 @@ func (m *Manager) diskInUse(s *service, id cluster.NodeID) string {
 	return ""
 }
 
-const sharedDiskRemedy = "give each VM its own disk, or mark the disk <shareable/> in both"
+const sharedDiskRemedy = "give each VM its own disk and UEFI variable store, or mark the disk <shareable/> in both"
 
 var whyDiskInUse = reason.Define("disk-in-use", "the unmanaged guest {0} has its UUID or one of its disks; "+sharedDiskRemedy)

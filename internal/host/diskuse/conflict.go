@@ -68,9 +68,11 @@ func (vm *VM) meets(other *VM) bool {
 	return slices.ContainsFunc(vm.Nodes, func(id cluster.NodeID) bool { return slices.Contains(other.Nodes, id) })
 }
 
+// conflicts reports whether a start with this image on this node would harm the other.
 func (u use) conflicts(other use) bool {
 	harmless := u.Backing && other.Backing || u.Shareable && other.Shareable
-	return !harmless && u.overlaps(other)
+	apart := other.Away || other.Variables && !u.vm.meets(other.vm)
+	return !harmless && !apart && u.overlaps(other)
 }
 
 // Conflicts returns a test for the VMs that must not run beside vm: one of the two writes to an image of the other,
@@ -78,7 +80,8 @@ func (u use) conflicts(other use) bool {
 func (vm VM) Conflicts() func(other VM) bool {
 	own := vm.uses()
 	return func(other VM) bool {
-		return slices.ContainsFunc(other.uses(), func(theirs use) bool { return slices.ContainsFunc(own, theirs.conflicts) })
+		theirs := other.uses()
+		return slices.ContainsFunc(own, func(u use) bool { return slices.ContainsFunc(theirs, u.conflicts) })
 	}
 }
 

@@ -3,7 +3,10 @@
 package diskuse
 
 import (
+	"cmp"
+	"path"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
@@ -25,7 +28,7 @@ type VM struct {
 	Former []string        `json:",omitempty"`
 }
 
-// Image is a writable disk, or one of its backing files.
+// Image is a writable disk, one of its backing files, or a UEFI variable store.
 type Image struct {
 	// Names has the name in the definition, and then its other spellings. They can contain credentials.
 	Names     []string
@@ -33,6 +36,9 @@ type Image struct {
 	Shareable bool `json:",omitempty"`
 	Local     bool `json:",omitempty"` // the name means another image on each node
 	LastRun   bool `json:",omitempty"` // the VM's next start does not use it
+	// Variables marks a UEFI variable store, which follows its VM from node to node. Away is set if it is on another node.
+	Variables bool `json:",omitempty"`
+	Away      bool `json:",omitempty"`
 	// Device is the identity of a block device: the recorded one, or else the one that this node finds.
 	Device blockdev.ID `json:",omitempty"`
 	// Guarded is set if the VM must not run on another device than that.
@@ -44,6 +50,9 @@ func Of(d domxml.Domain, resolve vmrecord.Resolver) VM {
 	vm := VM{Name: d.Name, UUID: d.UUID}
 	for _, disk := range d.Disks {
 		vm.add(disk, resolve)
+	}
+	if file := cmp.Or(strings.TrimSpace(d.OS.NVRAM.File), d.OS.NVRAM.Source.File); file != "" {
+		vm.Images = append(vm.Images, Image{Names: []string{path.Clean(file)}, Variables: true})
 	}
 	return vm
 }
@@ -92,5 +101,5 @@ func (i Image) inNextStart() bool { return !i.LastRun && !i.Local }
 // SameUUID reports whether both VMs have a UUID, and it is the same.
 func (vm VM) SameUUID(other VM) bool { return vm.UUID != "" && domxml.SameUUID(vm.UUID, other.UUID) }
 
-// Writing returns the VM without its backing files. A tool that inspects a disk through an overlay does no harm.
-func (vm VM) Writing() VM { return vm.Only(func(i Image) bool { return !i.Backing }) }
+// Writing returns the VM with only its writable disks. A tool that inspects a disk through an overlay does no harm.
+func (vm VM) Writing() VM { return vm.Only(func(i Image) bool { return !i.Backing && !i.Variables }) }

@@ -2,6 +2,7 @@ package diskuse
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 
@@ -73,5 +74,24 @@ func TestDevicesAreComparedByIdentity(t *testing.T) {
 		if all := AllRivals([]VM{a, b}); a.Conflicts()(b) != c.want || b.Conflicts()(a) != c.want || (len(all) == 2) != c.want {
 			t.Errorf("%s: rivals %v; want conflict = %v", name, all, c.want)
 		}
+	}
+}
+
+func TestCommonVariableStore(t *testing.T) {
+	vm := func(name, store string, nodes ...cluster.NodeID) VM {
+		d, err := domxml.Parse("<domain><name>" + name + "</name><os><nvram>" + store + "</nvram></os></domain>")
+		if err != nil {
+			t.Fatal(err)
+		}
+		vm := Of(d, Resolve)
+		vm.Service, vm.Nodes = "vm:"+name, nodes
+		return vm
+	}
+	renamed, web := vm("old", "/nvram/web_VARS.fd", 1, 2), vm("web", "/nvram/web_VARS.fd", 1, 2)
+	web.Images[0].Away = true
+	all := []VM{renamed, web, vm("db", "/nvram/db_VARS.fd", 1, 2), vm("apart", "/nvram/db_VARS.fd", 3)}
+	// The VM whose store is on this node may restart here.
+	if got := fmt.Sprint(AllRivals(all), web.Rivals(all), renamed.Rivals(all)); got != "map[vm:web:[vm:old]] [vm:old] []" {
+		t.Errorf("the rivals are %s", got)
 	}
 }

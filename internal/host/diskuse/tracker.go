@@ -101,6 +101,7 @@ func (t *Tracker) read(ctx context.Context, c *conf.Config, svc *conf.Service) V
 		image := &vm.Images[i]
 		place := record.Storage[image.Names[0]]
 		image.LastRun, image.Local = i >= next, place.Kind == vmrecord.LocalStorage
+		image.Away = image.Variables && stored.Version.Holder != t.Node
 		if image.Guarded = place.Device != "" && !image.Local; image.Guarded || vm.Elsewhere {
 			image.Device = place.Device
 		}
