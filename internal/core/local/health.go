@@ -1,6 +1,7 @@
 package local
 
 import (
+	"slices"
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
@@ -22,7 +23,7 @@ func (c *Core) syncHealth() {
 	if m == nil || m.Member(c.local).Incarnation == 0 {
 		return
 	}
-	report := c.health
+	report := m.WithPortless(c.local, c.health)
 	if !m.ComparesDevices() {
 		report = report.Protocol14()
 	}
@@ -32,6 +33,18 @@ func (c *Core) syncHealth() {
 		c.multicast(rgmanager.HealthChanged{Node: c.local, Health: report})
 	}
 	c.followSuspects()
+}
+
+// followWiring corrects this node's report as soon as another one shows whether a bridge is isolated on purpose. A
+// start that follows the join of that node must not choose this one.
+func (c *Core) followWiring(events []rgmanager.Event) {
+	ofOther := func(ev rgmanager.Event) bool {
+		h, ok := ev.(rgmanager.HealthChanged)
+		return ok && h.Node != c.local
+	}
+	if len(c.health.Portless) > 0 && slices.ContainsFunc(events, ofOther) {
+		c.syncHealth()
+	}
 }
 
 // healthResend is the time after which an undelivered health report is sent again, because a view change may

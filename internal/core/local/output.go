@@ -75,6 +75,7 @@ func (c *Core) applyOutput(out replica.Output) {
 		c.followRecords(out.Events, out.Loaded)
 		c.followBooting()
 	}
+	c.followWiring(out.Events)
 	c.passOn(out)
 	if m := c.replica.Manager(); m != nil && m.ExpectedOverride != c.expected {
 		c.configActivated()

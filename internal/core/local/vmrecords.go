@@ -257,6 +257,14 @@ func (c *Core) checkRecords(listed map[string]cluster.VM) {
 		}
 		c.followUnwatched(m)
 	}
+	for name := range c.records.stored {
+		if c.records.watched[name] != nil {
+			continue
+		}
+		if role, _ := c.recordRole(name); role.Offered {
+			c.touch(name)
+		}
+	}
 	for name, vm := range c.records.watched {
 		vm.dirty = vm.dirty || vm.failure != "" || vm.repeat && c.replica.Manager().RecordAvailable(name)
 	}

@@ -46,6 +46,8 @@ type (
 		Record     StartRecord
 		// Enables tells the node to set Done.Declined instead of overruling an edit of the VM's disks.
 		Enables bool `json:",omitempty"`
+		// MayEject lets a VM start with an empty drive in the place of a deleted CD image.
+		MayEject bool `json:",omitempty"`
 		// Devices is cluster.Orders.Devices for a <service>.
 		Devices map[string]string `json:",omitempty"`
 		Quiet   bool              // part of an endless retry, so the daemon does not log it

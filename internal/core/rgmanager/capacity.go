@@ -73,7 +73,8 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 		if n.Size.Memory == 0 || !n.isMember() {
 			continue
 		}
-		all = append(all, cluster.Capacity{Host: n.Size.Size, Usable: m.conf.Placement.Usable(n.Size.Memory), Unmanaged: n.Size.Unmanaged})
+		all = append(all, cluster.Capacity{Host: n.Size.Size, Usable: m.conf.Placement.Usable(n.Size.Memory),
+			HugePages: m.conf.Placement.UsableHugePages(n.Size.HugePages), Unmanaged: n.Size.Unmanaged})
 		c := &all[len(all)-1]
 		if m.activeSet != nil {
 			c.Allocated = m.activeSet.allocated[id]
@@ -95,7 +96,7 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 // book reserves a service's memory and CPUs in Manager.ledger after its job has chosen a node.
 func (m *Manager) book(s *service) {
 	if m.ledger != nil {
-		m.ledger.add(s.booked, cluster.Size{Memory: -s.Demand.Memory, CPUs: -s.Demand.CPUs})
+		m.ledger.add(s.booked, s.Demand.Negated())
 		s.booked = s.footprint()
 		m.ledger.add(s.booked, s.Demand.Size)
 	}
@@ -108,9 +109,11 @@ func (m *Manager) freeFor(s *service, id cluster.NodeID) cluster.MiB {
 	case c == nil:
 		return math.MaxInt64
 	case s.booked.Has(id):
-		return c.Free() + s.Demand.Memory
+		without := *c
+		without.Allocated = c.Allocated.Plus(s.Demand.Negated())
+		return without.FreeFor(s.Demand.Size)
 	default:
-		return c.Free()
+		return c.FreeFor(s.Demand.Size)
 	}
 }
 

@@ -135,7 +135,7 @@ func (m *Manager) useFreedCapacity() {
 
 // capacityCheck remembers which of the awaited nodes have an amount of memory free.
 type capacityCheck struct {
-	memory          cluster.MiB
+	size            cluster.Size
 	awaited, enough cluster.NodeIDs
 }
 
@@ -147,9 +147,9 @@ func (m *Manager) worthChecking(s *service, known *capacityCheck) cluster.NodeID
 	if !m.byMemory() || m.ledger == nil || holdsMemory || m.uncached {
 		return s.AwaitsCapacity
 	}
-	if known.memory != s.Demand.Memory || !slices.Equal(known.awaited, s.AwaitsCapacity) {
+	if known.size != s.Demand.Size || !slices.Equal(known.awaited, s.AwaitsCapacity) {
 		enough := filter(s.AwaitsCapacity, func(id cluster.NodeID) bool { return !m.lacksMemory(s, id) })
-		*known = capacityCheck{s.Demand.Memory, s.AwaitsCapacity, enough}
+		*known = capacityCheck{s.Demand.Size, s.AwaitsCapacity, enough}
 	}
 	return known.enough
 }

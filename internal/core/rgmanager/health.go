@@ -117,7 +117,11 @@ func isLostUplink(p *cluster.Problem) bool {
 
 func isUnshared(p *cluster.Problem) bool { return p.Severity == cluster.Unshared }
 
-func preventsStart(p *cluster.Problem) bool { return !isUnshared(p) && !isLostUplink(p) }
+func isDeletedMedium(p *cluster.Problem) bool { return p.Need.Kind == cluster.NeedMedium }
+
+func preventsStart(p *cluster.Problem) bool {
+	return !isUnshared(p) && !isLostUplink(p) && !isDeletedMedium(p)
+}
 
 // hasProblem reports whether a node has a problem of the given class that affects a VM.
 func (m *Manager) hasProblem(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) bool {

@@ -49,7 +49,7 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 
 func (m *Manager) downIncident(s *service) *cluster.Incident {
 	cause := m.downCause(s)
-	if notice := m.retryNotice(s); notice != "" {
+	if notice := m.retryNotice(s) + m.editNotice(s); notice != "" {
 		cause = strings.TrimSuffix(cause, ".") + notice
 	}
 	return &cluster.Incident{Kind: cluster.IncidentDown, Cause: cause}

@@ -21,6 +21,9 @@ const (
 	featureSlowWatchdog    = 15 // a watchdog device may take twice its timeout
 	featureSecondStop      = 15 // fault_fencing repeats a failed stop unless the storage hangs
 	featureAddedVM         = 15 // an added VM may be running on a node that only its watchdog has fenced
+	featurePortless        = 15 // the nodes report which bridges have an uplink
+	featureEmptyDrive      = 15 // a VM starts without a deleted CD image
+	featureHugePages       = 15 // unused huge pages are not free for other VMs
 )
 
 // ComparesDevices reports whether all members support featureDevices.
@@ -43,6 +46,7 @@ func (m *Manager) speak(protocol int) {
 func (m *Manager) dropProtocol15() {
 	for _, s := range m.Services {
 		s.Starts, s.StopRequested, s.Trials.Devices = failedStarts{}, false, nil
+		s.Demand.HugePages = 0
 		if j := s.Job; j != nil {
 			j.FollowsRequest, j.DeviceUsers = false, nil
 		}
@@ -51,6 +55,7 @@ func (m *Manager) dropProtocol15() {
 		n.Health.NodeHealth, n.Victim.Wait = n.Health.Protocol14(), FenceWait{}
 		n.Victim.Silent, n.Victim.SilentSince, n.Victim.Urgent, n.Victim.Asker, n.Victim.Answered = false, 0, false, 0, 0
 		n.SelfFenced, n.Expelled, n.Losses = false, false, nil
+		n.Size = n.Size.withoutHugePages()
 	}
 	for _, w := range m.Timers {
 		w.Due = 0

@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"cmp"
+	"slices"
 
 	"fangnetz/internal/core/placement"
 	"fangnetz/internal/model/cluster"
@@ -12,6 +13,20 @@ import (
 // startObstacle returns why a start on a node is known to fail, or "" if no problem is known.
 func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
 	return cmp.Or(m.staleRecord(s, id), m.problems(s, id, preventsStart), m.mismatch(s, id), m.diskInUse(s, id))
+}
+
+// mayEject reports whether a job's start may leave out a deleted CD image, because no other node is left that could
+// supply it.
+func (m *Manager) mayEject(s *service, j *job) bool {
+	if m.protocol < featureEmptyDrive || s.conf.VM == nil {
+		return false
+	}
+	online := m.eligible()
+	maySupply := func(id cluster.NodeID) bool {
+		left := id != j.Node && !j.Tried.Has(id)
+		return left && !m.hasProblem(s, id, isDeletedMedium) && m.startObstacle(s, id) == "" && m.fit(s, id, online).Allowed()
+	}
+	return j.Retry || !slices.ContainsFunc(online, maySupply)
 }
 
 // staleRecord returns why a node cannot start a VM from its record, or "" if it can.
@@ -35,6 +50,8 @@ func (m *Manager) defect(s *service, from, to cluster.NodeID) (cluster.RiskKind,
 		return cluster.RiskUnshared, on(to, isUnshared)
 	case m.hasProblem(s, to, isLostUplink):
 		return cluster.RiskNetwork, on(to, isLostUplink)
+	case m.hasProblem(s, to, isDeletedMedium):
+		return cluster.RiskMedium, on(to, isDeletedMedium)
 	case s.Trials.Failures[to] != "":
 		return cluster.RiskPlacement, "its last start on " + m.nodeName(to) + " failed (" + s.Trials.Failures[to] + "); after the repair, relocate it there"
 	}

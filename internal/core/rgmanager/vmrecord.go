@@ -112,7 +112,35 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 		Quiet:     s.Job == nil && !s.MayRun.Has(id) && !s.Frozen && !unwatched,
 		Unwatched: unwatched,
 		Disabled:  s.State == cluster.Disabled,
+		Offered:   editable && m.unattended(s) && m.editors(s).Has(id),
 	}, true
+}
+
+// editors returns the members that stand in for the absent holder of a VM that is down, so that it can be edited. A VM
+// from an XML file is edited there.
+func (m *Manager) editors(s *service) cluster.NodeIDs {
+	holder := m.holder(s.name)
+	if s.conf.VM == nil || s.conf.VM.XMLFile+s.conf.VM.Path != "" || holder == 0 || !m.node(holder).down() {
+		return nil
+	}
+	down := s.Backoff.Reported || len(s.MayRun) == 0 && (s.State == cluster.Stopped || s.State == cluster.Disabled)
+	if !down || s.removed || m.knownStale(s.name) != "" {
+		return nil
+	}
+	// A definition would invite a start with virsh on an old copy of a disk.
+	oldCopy := func(p *cluster.Problem) bool { return p.Need.Kind.MayBeOld() }
+	return filter(m.allowedNodes(s), func(id cluster.NodeID) bool {
+		return m.node(id).hasReported() && !m.node(id).leaves() && !m.hasProblem(s, id, oldCopy)
+	})
+}
+
+// editNotice tells where a VM that cannot start can be edited, or returns "".
+func (m *Manager) editNotice(s *service) string {
+	editors := m.editors(s)
+	if cannotStart := s.Backoff.Reported || len(s.AwaitsCapacity) > 0; !cannotStart || len(editors) == 0 {
+		return ""
+	}
+	return "; to change the VM, run virsh edit " + cluster.ShellWord(s.conf.Name) + " on " + m.nodeName(editors[0])
 }
 
 // RecordStatus returns the replication status of a VM's record; nil if there is no record.
