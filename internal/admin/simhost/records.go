@@ -85,6 +85,11 @@ func (h Hypervisor) DefinitionFile(context.Context, conf.Service) (vmrecord.XMLF
 // CompleteArrival implements vmrecord.Host. It does nothing, because simulated VMs have no snapshots.
 func (h Hypervisor) CompleteArrival(context.Context, conf.Service, vmrecord.Record) error { return nil }
 
+// Define implements vmrecord.Host.
+func (h Hypervisor) Define(_ context.Context, svc conf.Service, _ string) error {
+	return h.onState("define", svc.FullName(), func() { h.Defined[svc.FullName()] = true })
+}
+
 // RemoveState implements vmrecord.Host.
 func (h Hypervisor) RemoveState(_ context.Context, svc conf.Service, _ []*vmrecord.State) error {
 	return h.onState("undefine", svc.FullName(), func() {

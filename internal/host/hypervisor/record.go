@@ -239,6 +239,20 @@ func (h *Host) CompleteArrival(ctx context.Context, svc conf.Service, r vmrecord
 	return err
 }
 
+// Define implements vmrecord.Host.
+func (h *Host) Define(ctx context.Context, svc conf.Service, definition string) error {
+	return h.changeState(ctx, svc, func(ctx context.Context, l *link) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		d, err := define(l, svc.Name, source{xml: definition})
+		if err == nil {
+			d.Free()
+		}
+		return err
+	})
+}
+
 // RemoveState implements vmrecord.Host.
 func (h *Host) RemoveState(ctx context.Context, svc conf.Service, states []*vmrecord.State) error {
 	const flags = libvirt.DOMAIN_UNDEFINE_SNAPSHOTS_METADATA | libvirt.DOMAIN_UNDEFINE_CHECKPOINTS_METADATA |

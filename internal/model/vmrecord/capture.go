@@ -65,13 +65,15 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		if payload, err = stored.withoutTemporaryDisks().Encode(); err == nil {
 			change = &Change{Payload: payload, Modified: base.Version.Modified + 1, Edit: true, Partial: true}
 		}
+	case role.Offered && !base.Version.IsZero():
+		err = k.offer(ctx, svc, local, base)
 	case role.Quiet && !base.Version.IsZero() && base.Version.Holder != k.Store.local:
 		err = k.removeLeftovers(ctx, svc, local, base.Record)
 	}
 	switch {
 	case base.Version.Compare(role.Version) < 0, !located:
 		next = Soon
-	case local.Exists || stored.hasTemporaryDisks():
+	case local.Exists || role.Offered || stored.hasTemporaryDisks():
 		next = InNextRole
 	}
 	return change, next, err

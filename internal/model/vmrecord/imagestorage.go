@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/blockdev"
 )
 
@@ -111,11 +112,15 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 	defer cancel()
 	storage, complete := StorageMap{}, true
 	maps.Copy(storage, local.Storage)
+	media := local.media()
 	if local.Running {
-		devices := local.devices()
+		kept := local.devices()
+		for _, image := range media {
+			kept = append(kept, mediumPrefix+image)
+		}
 		maps.DeleteFunc(storage, func(image string, _ ImageStorage) bool {
 			uses := func(d Disk) bool { return d.Source == image || slices.Contains(d.Backing, image) }
-			return !slices.ContainsFunc(local.Disks, uses) && !slices.Contains(devices, image)
+			return !slices.ContainsFunc(local.Disks, uses) && !slices.Contains(kept, image)
 		})
 	}
 	for _, d := range local.Disks {
@@ -130,7 +135,38 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 	}
 	local.Storage = storage
 	k.learnDevices(ctx, svc, &local.Record)
+	for _, image := range media {
+		if local.Storage.MediumMount(image) != "" {
+			continue
+		}
+		// The next refresh repeats a lookup that fails.
+		if found, _ := k.Host.Locate(ctx, svc, image); found.spansNodes() && found.Mount != "" {
+			local.Storage[mediumPrefix+image] = found
+		}
+	}
 	return complete
+}
+
+// mediumPrefix marks the CD images in a StorageMap. A local copy of one is as good as the original, so no start
+// compares their storage.
+const mediumPrefix = "medium:"
+
+// MediumMount returns the mount point of the share on which a CD image was seen, or "". While that is not mounted, the
+// image is late and not deleted.
+func (ps StorageMap) MediumMount(image string) string { return ps[mediumPrefix+image].Mount }
+
+// media returns the CD images without which the VM may start.
+func (r Record) media() (images []string) {
+	if !strings.Contains(r.Definition, "cdrom") {
+		return nil
+	}
+	domain, _ := domxml.Parse(r.Definition) // an invalid definition has no disks
+	for _, d := range domain.Disks {
+		if domain.Dispensable(d) {
+			images = append(images, d.Image())
+		}
+	}
+	return images
 }
 
 // devices returns the images that may be block devices. It includes those on which the VM has yet to run, because its

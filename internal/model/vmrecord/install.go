@@ -141,12 +141,15 @@ func (r Record) ExplainStart(service string, err error) error {
 
 // StartFailed records that cmand, not an administrator, created any definition that the failed start left
 // in libvirt.
-func (k Keeper) StartFailed(svc conf.Service, r Record) error {
+func (k Keeper) StartFailed(svc conf.Service, r Record) error { return k.noteInstalled(svc, r, 0) }
+
+// noteInstalled stores what cmand has put into libvirt. `offered` is the generation for Keeper.offered, or 0.
+func (k Keeper) noteInstalled(svc conf.Service, r Record, offered uint64) error {
 	payload, err := r.Encode()
 	if err != nil || r.UUID == "" {
 		return err
 	}
-	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: cluster.RecordVersion{Hash: Hash(payload)}, Payload: payload})
+	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: cluster.RecordVersion{Generation: offered, Hash: Hash(payload)}, Payload: payload})
 }
 
 // installed returns the last version of the record whose state was in this node's libvirt (this node was its

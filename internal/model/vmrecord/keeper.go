@@ -28,6 +28,8 @@ type Host interface {
 	// CompleteArrival gives a domain that was migrated to this node the state that a manual migration does
 	// not transfer: the checkpoints and snapshots of r, and its persistent definition.
 	CompleteArrival(ctx context.Context, svc conf.Service, r Record) error
+	// Define gives libvirt the definition of a stopped VM.
+	Define(ctx context.Context, svc conf.Service, definition string) error
 	// RemoveState undefines a stopped domain and deletes the given state files. The domain stays
 	// defined if the XML file that cluster.conf names is libvirt's own file for it.
 	RemoveState(ctx context.Context, svc conf.Service, states []*State) error

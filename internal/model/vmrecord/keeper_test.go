@@ -116,3 +116,32 @@ func TestMoveIsNoChange(t *testing.T) {
 		}
 	}
 }
+
+// Define spells a definition differently, as another version of libvirt does.
+func (h *stubHost) Define(_ context.Context, _ conf.Service, definition string) error {
+	h.local = Local{Record: withTPM(definition+" ", "tpm"), Exists: true, Modified: 100}
+	return nil
+}
+
+func TestOfferedDefinition(t *testing.T) {
+	k, host, svc := newKeeper(t, Record{})
+	host.local.Exists = false
+	role := cluster.RecordRole{Editable: true, Quiet: true, Offered: true}
+	role.Version = put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 3, Holder: 2}, withTPM("d", "tpm"))
+	refresh := func() *Change {
+		change, _, err := k.Refresh(t.Context(), svc, role)
+		must(t, err)
+		return change
+	}
+	if refresh() != nil || refresh() != nil || host.local.Definition != "d " || host.undefined {
+		t.Fatalf("libvirt has %+v; want the definition, and no new generation", host.local)
+	}
+	host.local.Definition = "edited"
+	if change := refresh(); change == nil || !change.Edit {
+		t.Errorf("an edit proposes %+v", change)
+	}
+	host.local.Definition, role.Offered = "d ", false
+	if refresh() != nil || !host.undefined {
+		t.Error("the definition remains after the holder has returned")
+	}
+}

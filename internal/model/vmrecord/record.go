@@ -56,6 +56,8 @@ type Record struct {
 	// Unreadable is set if the holder could not read the UEFI variables or the TPM state. NVRAM and TPM then
 	// hold the last readable state, which may be outdated.
 	Unreadable bool `json:",omitempty"`
+	// Ejected lists the CD images that one start leaves out. It is not stored.
+	Ejected []string `json:"-"`
 	Metadata
 }
 
