@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/cluster"
 )
 
 const (
@@ -27,6 +29,8 @@ type limits struct {
 	again   time.Duration // interval between repeated queries
 	button  time.Duration // interval between shutdown requests; a quick repeat makes some guests cancel
 	destroy time.Duration // timeout for killing a QEMU; libvirt's own is about 25 s
+	start   time.Duration // default timeout of a start, as in the RHCS vm agent
+	perGiB  time.Duration // time that the host may need to allocate or to free one GiB of a guest's memory
 	job     time.Duration // interval between polls of a migration
 	prepare time.Duration // timeout until a migration's first byte; the target needs seconds with AppArmor, a minute if busy
 	stall   time.Duration // a migration without progress for this long is aborted
@@ -40,7 +44,10 @@ type limits struct {
 var defaultLimits = limits{ask: 10 * time.Second, storage: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
 	again: 500 * time.Millisecond, button: 10 * time.Second, destroy: 60 * time.Second, job: 250 * time.Millisecond,
 	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond,
-	login: 2 * time.Second}
+	login: 2 * time.Second, start: 300 * time.Second, perGiB: time.Second}
+
+// forMemory returns the time by which a start or an exit of QEMU may grow with the guest's memory.
+func (l limits) forMemory(size cluster.MiB) time.Duration { return time.Duration(size>>10) * l.perGiB }
 
 // conn is the connection pool for one libvirtd. Its methods are safe for concurrent use.
 //

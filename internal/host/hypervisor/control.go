@@ -31,6 +31,9 @@ func (h *Host) Control(ctx context.Context, name string, verb cluster.Verb) erro
 	if err != nil {
 		return fmt.Errorf("cannot %s VM %q: %w", verb, name, err)
 	}
+	if verb == cluster.Resume && m.Suspended() {
+		h.setClock(ctx, c, name)
+	}
 	return nil
 }
 

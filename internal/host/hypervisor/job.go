@@ -55,8 +55,7 @@ func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMi
 	var sent uint64
 	moved, stall := time.Now(), j.limits.prepare // the longer setup timeout applies until the first byte is sent
 	if kib, err := onDomain(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).GetMaxMemory); err == nil {
-		// Allow a second per GiB of memory, because the target may first have to zero huge pages.
-		stall += time.Duration(kib>>20) * time.Second
+		stall += j.limits.forMemory(cluster.MiB(kib >> 10)) // the target may first have to zero huge pages
 	}
 	for {
 		select {

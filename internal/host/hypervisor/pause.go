@@ -104,6 +104,9 @@ func (h *Host) Resume(ctx context.Context, name string) error {
 			}
 			return none, d.Resume()
 		}))
+		if err == nil {
+			h.setClock(ctx, c, name)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("cannot resume VM %q: %w", name, err)

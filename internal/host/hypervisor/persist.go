@@ -129,5 +129,9 @@ func (h *Host) cleanupContext(ctx context.Context) (context.Context, context.Can
 
 // withLimit returns a context that times out after limit, with a cause that states the limit.
 func withLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit.Round(time.Millisecond)))
+	return context.WithTimeoutCause(ctx, limit, timedOut(limit))
+}
+
+func timedOut(limit time.Duration) error {
+	return fmt.Errorf("timed out after %v", limit.Round(time.Millisecond))
 }

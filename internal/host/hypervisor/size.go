@@ -3,8 +3,11 @@ package hypervisor
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -20,7 +23,26 @@ func (h *Host) HostSize() cluster.Size {
 	if syscall.Sysinfo(&info) != nil {
 		return cluster.Size{}
 	}
-	return cluster.Size{Memory: cluster.MiB(uint64(info.Totalram) * uint64(info.Unit) >> 20), CPUs: runtime.NumCPU()}
+	return cluster.Size{Memory: cluster.MiB(uint64(info.Totalram) * uint64(info.Unit) >> 20), CPUs: runtime.NumCPU(), HugePages: hugePagePool()}
+}
+
+// hugePagePool returns the memory that the kernel keeps for huge pages of all sizes.
+func hugePagePool() cluster.MiB {
+	text, _ := os.ReadFile("/proc/meminfo")
+	_, rest, _ := strings.Cut(string(text), "\nHugetlb:")
+	var kib int64
+	_, _ = fmt.Sscan(rest, &kib) // a kernel without huge pages has no such line
+	return cluster.MiB(kib >> 10)
+}
+
+// runningSize reads the size of a running VM from libvirt's status file in a directory, so it never waits for
+// libvirtd. The size is zero if it is unknown.
+func runningSize(dir, name string) cluster.Size {
+	if dir == "" {
+		return cluster.Size{}
+	}
+	text, _ := os.ReadFile(filepath.Join(dir, name+".xml"))
+	return domxml.SizeOfStatus(string(text))
 }
 
 // Guests returns all domains of this host with their sizes.
@@ -103,10 +125,14 @@ func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
 		return g, err
 	}
 	g.Size = cluster.Size{Memory: domxml.Memory(info.MaxMem, "KiB"), CPUs: int(info.NrVirtCpu)}
-	if g.Running = info.State != libvirt.DOMAIN_SHUTOFF; !g.Running {
+	g.Running = info.State != libvirt.DOMAIN_SHUTOFF
+	switch hasPool := hugePagePool() > 0; {
+	case g.Running && hasPool:
+		g.HugePages = runningSize(statusDir, g.Name).HugePages
+	case !g.Running && !hasPool:
 		return g, nil
 	}
-	if m, err := read(d); err != nil || !m.Defined || m.InTransition() || requireIdleMonitor(d) != nil {
+	if m, err := read(d); err != nil || !m.Defined || m.InTransition() || g.Running && requireIdleMonitor(d) != nil {
 		return g, err
 	}
 	definition, err := d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE)

@@ -19,10 +19,8 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-const (
-	startTimeout    = 300 * time.Second // default of the RHCS vm agent
-	programInterval = 5 * time.Second   // interval between attempts of a status_program during a start
-)
+// programInterval is the time between attempts of a status_program during a start.
+const programInterval = 5 * time.Second
 
 // Start starts the VM of svc. It returns when libvirt reports the VM as running and its status_program has
 // succeeded. It does nothing if the VM is already running.
@@ -37,7 +35,8 @@ const (
 // the save.
 //
 // It is an error if a domain with the same name but a different UUID exists, running or not. If libvirtd
-// does not reply, Start retries until svc.VM.StartTimeout expires. Every error is a *StartError.
+// does not reply, Start retries until svc.VM.StartTimeout expires, whose default grows with the VM's memory.
+// Every error is a *StartError.
 func (h *Host) Start(ctx context.Context, svc conf.Service, definition string) error {
 	return h.StartFrom(ctx, svc, vmrecord.Record{Definition: definition})
 }
@@ -47,12 +46,21 @@ func (h *Host) Start(ctx context.Context, svc conf.Service, definition string) e
 // their backing files or to a local file in the place of a shared one.
 func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	if svc.VM == nil {
-		return &StartError{svc.Name, false, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
+		return &StartError{VM: svc.Name, Err: fmt.Errorf("%s is not a virtual machine", svc.FullName())}
 	}
-	ctx, cancel := withLimit(ctx, orDefault(svc.VM.StartTimeout, startTimeout))
+	began := time.Now()
+	limited, cancel := withLimit(ctx, orDefault(svc.VM.StartTimeout, h.limits.start))
 	defer cancel()
-	if begun, err := h.start(ctx, svc, record); err != nil {
-		return &StartError{svc.Name, begun, err}
+	from, definition, runs, err := h.prepareStart(limited, svc, record)
+	if err == nil && !runs {
+		limit := orDefault(svc.VM.StartTimeout, h.limits.start+h.limits.forMemory(domxml.SizeOf(definition).Memory))
+		limited, cancel := context.WithDeadlineCause(ctx, began.Add(limit), timedOut(limit))
+		defer cancel()
+		runs, err = h.start(limited, svc, from, definition)
+	}
+	if err != nil {
+		domain, _ := domxml.Parse(definition) // an invalid definition has no disks
+		return &StartError{VM: svc.Name, Begun: runs, Err: err, hasMedium: slices.ContainsFunc(domain.Disks, domain.Dispensable)}
 	}
 	h.startNotes.Delete(svc.Name)
 	return nil
@@ -74,6 +82,8 @@ type StartError struct {
 	// received the start request and has not reported a failure. If Begun is false, nothing was started.
 	Begun bool
 	Err   error
+
+	hasMedium bool
 }
 
 func (e *StartError) Error() string {
@@ -88,8 +98,10 @@ var qemuPreamble = regexp.MustCompile(`(?:internal error: (?:process exited whil
 
 func (e *StartError) Unwrap() error { return e.Err }
 
-// Is makes the error match cluster.ErrUnstarted if nothing was started.
-func (e *StartError) Is(target error) bool { return target == cluster.ErrUnstarted && !e.Begun }
+// Is makes the error match cluster.ErrUnstarted, and cluster.ErrHasMedium where that applies, if nothing was started.
+func (e *StartError) Is(target error) bool {
+	return !e.Begun && (target == cluster.ErrUnstarted || target == cluster.ErrHasMedium && e.hasMedium)
+}
 
 // orDefault returns the configured timeout, or the given default if none is configured.
 func orDefault(configured, otherwise time.Duration) time.Duration {
@@ -99,20 +111,19 @@ func orDefault(configured, otherwise time.Duration) time.Duration {
 	return otherwise
 }
 
-func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Record) (begun bool, err error) {
+// prepareStart finds the source of a VM and its XML, and reports whether the VM is already running.
+func (h *Host) prepareStart(ctx context.Context, svc conf.Service, record vmrecord.Record) (from source, definition string, runs bool, err error) {
 	if err := errors.Join(svc.VM.StartRefusals()...); err != nil {
-		return false, err
+		return from, "", false, err
 	}
 	own, err := h.daemonFor(svc)
 	if err != nil {
-		return false, err
+		return from, "", false, err
 	}
-	from, err := h.sourceOf(ctx, svc, record.Definition)
-	if err != nil {
-		return false, err
+	if from, err = h.sourceOf(ctx, svc, record.Definition); err != nil {
+		return from, "", false, err
 	}
-	from.record = record
-	definition := from.xml
+	from.record, definition = record, from.xml
 	m, err := retryQuery(ctx, h.limits.again, func() (cluster.VM, error) {
 		m, err := h.startable(ctx, own, svc, from)
 		if stopped := m.Defined && !m.Running; err == nil && stopped && from.xml == "" {
@@ -120,17 +131,21 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		}
 		return m, err
 	})
+	return from, definition, m.Running, err
+}
+
+// start starts a VM that is not running. `begun` is as in StartError.
+func (h *Host) start(ctx context.Context, svc conf.Service, from source, definition string) (begun bool, err error) {
+	own, err := h.daemonFor(svc)
 	if err != nil {
-		return m.Running, err
+		return false, err
 	}
-	if m.Running {
-		return true, nil
-	}
+	record := from.record
 	h.recordStop(svc.Name, "")   // clear the reason for the previous stop
 	h.validated.Delete(svc.Name) // a restarted libvirtd can reuse the domain's ID
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
-	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
-		from.xml = definition // startXML needs the XML text to substitute the device paths
+	if from.devices = h.bypassPools(ctx, own, images); len(from.devices)+len(record.Ejected) > 0 {
+		from.xml = definition // startXML edits the text
 	}
 	// A pool or network that fails to start is not an error yet, because a libvirt hook may supply what is
 	// missing.
@@ -173,6 +188,9 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 		defer h.starting(svc.Name)()
 	}
 	restored, begun, err := h.restore(ctx, own, svc, from)
+	if restored {
+		h.setClock(ctx, own, svc.Name)
+	}
 	if restored || err != nil {
 		return begun, err
 	}

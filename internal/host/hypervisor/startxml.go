@@ -29,6 +29,7 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	}
 	edited := domain.UseDevices(from.devices) || len(changed) > 0
 	edited = from.record.DropSlices(domain) || edited
+	edited = domain.Eject(from.record.Ejected) || edited
 	if !from.transient {
 		if !edited {
 			return "", nil

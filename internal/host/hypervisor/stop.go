@@ -62,7 +62,7 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	case !m.Running:
 		return nil
 	case acceptsShutdown(m):
-		if err = h.shutdown(ctx, c, svc.Name, timeout-time.Since(began)); err == nil {
+		if err = h.shutdown(ctx, c, svc.Name, timeout-time.Since(began)); err == nil || !isUnanswered(err) && h.awaitExit(ctx, c, svc.Name) {
 			return nil
 		}
 	default:
@@ -170,6 +170,18 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 	return err
 }
 
+// awaitExit reports whether the QEMU of a guest that has shut down exits in the time that its memory needs.
+func (h *Host) awaitExit(ctx context.Context, c *conn, name string) bool {
+	ctx, cancel := withLimit(ctx, h.limits.forMemory(runningSize(c.pidDir, name).Memory))
+	defer cancel()
+	for ; ctx.Err() == nil; wait.Sleep(ctx, h.limits.again) {
+		if m, _, err := h.lookup(ctx, c, name); err == nil && m.State != "in shutdown" {
+			return !m.Running
+		}
+	}
+	return false
+}
+
 // repeatShutdown repeats a shutdown request until ctx ends, because a guest that is
 // still booting misses it. Errors are ignored: the guest may be shutting down already.
 func repeatShutdown(ctx context.Context, c *conn, request func(context.Context, *link) error) {
@@ -236,8 +248,18 @@ func (h *Host) Destroy(ctx context.Context, name string) error {
 	return nil
 }
 
-// destroy kills a VM's QEMU, and reports whether it had a guest.
+// destroy kills a VM's QEMU, and reports whether it had a guest. Unless libvirtd is silent, the limit grows with the
+// guest's memory, which the kernel frees before the process ends.
 func (h *Host) destroy(ctx context.Context, c *conn, name string, limit time.Duration) (ran bool, err error) {
+	more := h.limits.forMemory(runningSize(c.pidDir, name).Memory)
+	ran, err = h.kill(ctx, c, name, limit)
+	if ran && err != nil && !isUnanswered(err) && more > 0 {
+		_, err = h.kill(ctx, c, name, more)
+	}
+	return ran, err
+}
+
+func (h *Host) kill(ctx context.Context, c *conn, name string, limit time.Duration) (ran bool, err error) {
 	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
 	_, err = retryCall(ctx, c, func(made bool) (bool, error) {
