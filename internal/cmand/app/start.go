@@ -25,6 +25,7 @@ import (
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/timing"
 	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/netlink"
 )
 
 // beginning holds the inputs of cmand's startup: the configuration, and the state that earlier runs left on
@@ -228,6 +229,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
 	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir
 	o.KeptLocks = n.host.KeptLocks
+	o.Links = netlink.Read
 	o.Multipaths = func(ctx context.Context) ([]storage.Multipath, error) {
 		return storage.Multipaths(ctx, "", storage.Local().System.Run)
 	}

@@ -28,6 +28,7 @@ import (
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/netlink"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -218,9 +219,10 @@ type Options struct {
 	StartGuard *startguard.Guard
 	// LibvirtStatus is the directory in which libvirt describes its running domains. It may be empty.
 	LibvirtStatus string
-	// KeptLocks is hypervisor.Host.KeptLocks, and Multipaths is storage.Multipaths. Both may be nil.
+	// KeptLocks is hypervisor.Host.KeptLocks, Multipaths is storage.Multipaths, and Links is netlink.Read. All may be nil.
 	KeptLocks  func(ctx context.Context, vm string) error
 	Multipaths func(context.Context) ([]storage.Multipath, error)
+	Links      func() (netlink.Links, error)
 	// Rebooter runs the upgrade hooks and reboots this host. If it is nil, a rolling reboot stops at this node.
 	Rebooter Rebooter
 	// ReadHookLog returns the end of the output of the upgrade hooks. It may be nil.
@@ -321,7 +323,7 @@ func New(o Options, config string) *Daemon {
 	d.releaser = releaser{link: l, persister: o.Persister, daemon: d, turn: make(chan struct{}, 1)}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
-		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Log: o.Log})}
+		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Links: o.Links, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Blocks: o.Blocks, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)

@@ -71,15 +71,15 @@ func (h *healthChecks) CheckNow(ctx context.Context, service string, nodes clust
 		for _, id := range nodes {
 			if m := h.core.Manager(); m != nil && h.core.View().Members.Has(id) {
 				reports[id] = m.Health(id)
+				if fresh := answers[id].Ready; live != "" && fresh != nil {
+					reports[id] = m.WithPortless(id, fresh.ForMigration(service, reports[id]))
+				}
 			}
 		}
 	})
-	for id, last := range reports {
-		if fresh := answers[id].Ready; live != "" && fresh != nil {
-			reports[id] = fresh.ForMigration(service, last)
-			if id != h.self {
-				h.awaitsHook.Store(service, fresh.AwaitsHook(service))
-			}
+	for id := range reports {
+		if fresh := answers[id].Ready; live != "" && fresh != nil && id != h.self {
+			h.awaitsHook.Store(service, fresh.AwaitsHook(service))
 		}
 	}
 	return reports

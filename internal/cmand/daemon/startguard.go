@@ -139,6 +139,9 @@ func (g *startGuard) noteDisks(ctx context.Context, service string, r vmrecord.R
 	for _, d := range r.Replaced() {
 		note("replace-disk", cluster.Warning, d.Difference())
 	}
+	for _, image := range r.Ejected {
+		note("eject", cluster.Warning, "the CD drive is empty, because no node can supply "+image)
+	}
 	for _, d := range r.Disks {
 		if d.Sliced != "" {
 			note("grow-disk", cluster.Success, "disk "+d.Target+" now uses all of "+d.Sliced+"; the slice of its move was removed")

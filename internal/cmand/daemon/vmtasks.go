@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -146,7 +147,13 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 		return declined{notStarted{err}}
 	}
 	record = record.WithoutSlices()
-	if err = x.Hypervisor.StartFrom(ctx, svc, record); err != nil && ctx.Err() == nil {
+	err = x.Hypervisor.StartFrom(ctx, svc, record)
+	if a.MayEject && errors.Is(err, cluster.ErrHasMedium) {
+		if record.Ejected = x.deletedMedia(ctx, a); len(record.Ejected) > 0 {
+			err = x.Hypervisor.StartFrom(ctx, svc, record)
+		}
+	}
+	if err != nil && ctx.Err() == nil {
 		if err := inTime(ctx, filesTime, func(context.Context) error { return x.keeper(c).StartFailed(svc, record) }); err != nil {
 			x.Warn("the failed start may leave a definition in libvirt", "service", a.Service, "err", err)
 		}
@@ -156,4 +163,18 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 		x.guard.noteDisks(ctx, a.Service, record)
 	}
 	return err
+}
+
+// deletedMedia returns the CD images that a VM may start without, and that this node finds to be deleted. It is called
+// after a failed start, so that libvirt's hooks and storage pools have had their chance.
+func (x *Executor) deletedMedia(ctx context.Context, a rgmanager.Start) (images []string) {
+	if x.Health == nil {
+		return nil
+	}
+	for _, p := range x.Health.CheckNow(ctx, a.Service, cluster.NodeIDs{a.On}, "")[a.On].Problems {
+		if p.Need.Kind == cluster.NeedMedium && p.Affects(a.Service) {
+			images = append(images, p.Need.Name)
+		}
+	}
+	return images
 }

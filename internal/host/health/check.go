@@ -202,6 +202,9 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 			m.hooks, m.cpu = report.Hooks, report.CPU
 			m.assignNeeds()
 		}
+		if err == nil && number > m.wiring.check {
+			m.wiring = wiring{number, report.Wired, report.Portless}
+		}
 	})
 	return report, err
 }

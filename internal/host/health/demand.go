@@ -182,6 +182,7 @@ func (m *Monitor) reply(report readiness.Report, asked func(service string) bool
 				problems = append(problems, *n.problem)
 			}
 		}
+		reply.Portless = append(reply.Portless, usedAmong(report.Portless, report.Uses[service], reply.Portless)...)
 		for _, p := range problems {
 			p.Text, p.Command = m.display(p.Text), "" // only cmand doctor shows commands
 			reply.Problems[service] = append(reply.Problems[service], p)

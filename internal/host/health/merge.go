@@ -50,6 +50,7 @@ func (m *Monitor) merge() cluster.NodeHealth {
 			affected[problemKey{id, p.Severity, p.Text, p.TreeText}] = slices.Clone(n.services)
 		}
 	}
+	m.addWiring(&report)
 	for key, services := range affected {
 		key.need.Name = m.conf.Secrets.Redact(key.need.Name)
 		p := cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)}

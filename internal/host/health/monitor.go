@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/netlink"
 )
 
 // Cluster is the Monitor's interface to the daemon.
@@ -35,6 +36,7 @@ type Options struct {
 	HostTargets []readiness.Target                                 // needs of the whole node
 	Fencing     Fencing                                            // if nil, fence devices are not queried
 	Multipaths  func(context.Context) ([]storage.Multipath, error) // may be nil
+	Links       func() (netlink.Links, error)                      // may be nil
 	Log         *slog.Logger
 }
 
@@ -64,6 +66,7 @@ type Monitor struct {
 	due      map[string]bool // names of the services that are due for a check
 	rivals   map[string][]string
 	degraded []string
+	wiring   wiring
 	report   cluster.NodeHealth
 
 	stopFenceQuery func()
@@ -89,6 +92,9 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 	if m.o.Multipaths != nil {
 		wg.Go(func() { m.watchPaths(ctx) })
+	}
+	if m.o.Links != nil {
+		wg.Go(func() { m.watchLinks(ctx) })
 	}
 	for sleep(ctx, probeInterval, nil) {
 		m.recheckWhere(m.failsAlone)

@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/netlink"
 )
 
 const (
@@ -38,6 +39,8 @@ func Check(ctx context.Context, n Node, req Request) Report {
 	if req.Live != "" {
 		r.Definition = func(conf.Service) (string, error) { return req.Live, nil }
 	}
+	r.links = sync.OnceValues(n.readLinks)
+	r.noteWiring()
 	var wg sync.WaitGroup
 	for _, svc := range req.VMs {
 		c := &vmCheck{round: r, svc: svc, slot: new(atomic.Bool), result: &result{}}
@@ -57,6 +60,7 @@ type round struct {
 	survey *storage.Survey
 	slots  chan struct{} // semaphore; holds a token for each running check that is not waiting for storage
 	cache  sync.Map      // results of lookups; see `cached`
+	links  func() (netlink.Links, error)
 
 	mu     sync.Mutex // guards `report` and the result of every vmCheck
 	report Report

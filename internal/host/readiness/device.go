@@ -23,7 +23,27 @@ func (c *vmCheck) devices(ctx context.Context) {
 			c.pciDevice(ctx, n.Source.Address, n.Teaming.Type == "transient")
 		}
 	}
+	c.sharedDirectories()
 	c.hugePages(ctx)
+}
+
+// sharedDirectories reports a virtiofs device that libvirt refuses to migrate. virtiofsd declares that ability from
+// version 1.11, in its description for libvirt.
+func (c *vmCheck) sharedDirectories() {
+	for _, f := range c.domain.Filesystems {
+		if f.Driver.Type != "virtiofs" {
+			continue
+		}
+		migrates, _ := cached(c, "virtiofsd", "", func() (bool, error) {
+			packaged, _ := filepath.Glob(c.Root + "/usr/share/qemu/vhost-user/*.json")
+			local, _ := filepath.Glob(c.Root + "/etc/qemu/vhost-user/*.json")
+			return slices.ContainsFunc(append(packaged, local...), func(file string) bool { return strings.Contains(attribute(file), `"migrate-precopy"`) }), nil
+		})
+		if !migrates {
+			c.add(need("virtiofs device of", c.svc.Name), cluster.MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()),
+				"the VM has a virtiofs device, which this node's virtiofsd cannot migrate")
+		}
+	}
 }
 
 func (c *vmCheck) hostDevice(ctx context.Context, h domxml.HostDevice) {
@@ -65,7 +85,7 @@ func (c *vmCheck) hostDeviceType(ctx context.Context, v domxml.Value) {
 // iscsiDevice checks a <hostdev> that is a LUN of an iSCSI server.
 func (c *vmCheck) iscsiDevice(ctx context.Context, v domxml.Value) {
 	source := domxml.Source{Protocol: "iscsi", Hosts: []domxml.Server{{Name: v.Text, Port: v.Attr(".", "port")}}}
-	c.image(ctx, domxml.Disk{Type: "network", Source: source}, "", role{"disk", cluster.Blocker})
+	c.image(ctx, domxml.Disk{Type: "network", Source: source}, "", role{kind: "disk", missing: cluster.Blocker})
 }
 
 // nvmeDisk checks an NVMe disk that QEMU accesses directly by its PCI address.

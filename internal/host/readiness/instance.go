@@ -35,7 +35,7 @@ func (c *vmCheck) overrulePredictions() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, p := range c.problems {
-		if p.leftToLibvirt() {
+		if p.leftToLibvirt() && p.Need.Kind != cluster.NeedMedium { // an open image says nothing about the next start
 			c.problems[i].Severity = cluster.Caution
 		}
 	}
@@ -77,6 +77,8 @@ func (c *vmCheck) running(ctx context.Context) {
 	live.document, live.domain, live.targetsOnly = document, &document.Domain, true
 	live.networks(ctx)
 	live.storage(ctx)
+	c.plugged(ctx, &document.Domain)
+	c.insertedMedia(ctx, &document.Domain)
 	c.releasable(ctx, document.Domain)
 	if _, moves := c.req.MigrateTo[c.svc.FullName()]; !moves {
 		return

@@ -20,6 +20,9 @@ func (r Report) ForMigration(service string, last cluster.NodeHealth) cluster.No
 	if slices.ContainsFunc(r.Problems[service], Problem.EndedEarly) {
 		found.Problems = slices.Clone(last.Problems)
 	}
+	for _, link := range r.Portless {
+		found.Portless = append(found.Portless, cluster.PortlessProblem(link, service))
+	}
 	for _, p := range r.Problems[service] {
 		same := func(o cluster.Problem) bool { return o.Need == p.Need && o.Text == p.Text && o.Affects(service) }
 		if !slices.ContainsFunc(found.Problems, same) {

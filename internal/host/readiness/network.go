@@ -7,12 +7,13 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
-	"fangnetz/internal/sys/netlink"
 )
 
 // networks checks the networks, host interfaces and addresses that the VM's NICs and graphical console
@@ -53,7 +54,7 @@ func (c *vmCheck) interfaceDevice(ctx context.Context, v domxml.Value) {
 // because the device has none until the VM runs.
 func (c *vmCheck) existingTap(_ context.Context, v domxml.Value) {
 	if name := v.Attr(".", "dev"); v.Text == "no" {
-		links, err := cached(c, "interfaces", "", netlink.Read)
+		links, err := c.links()
 		if _, ok := links.Named(name); !ok {
 			c.require(cmp.Or[error](err, Missing), need("tap device", name), "ip tuntap add "+quote(name)+" mode tap")
 		}
@@ -84,6 +85,23 @@ func bindable(ip netip.Addr) error {
 	return conn.Close()
 }
 
+// forward is the <forward> element of a libvirt network.
+type forward struct {
+	XMLName    xml.Name
+	Mode       string `xml:"mode,attr"`
+	Interfaces []struct {
+		Dev string `xml:"dev,attr"`
+	} `xml:"interface"`
+}
+
+func (f forward) natted() bool { return f.XMLName.Local != "" && cmp.Or(f.Mode, "nat") == "nat" }
+
+// mayMove reports whether more than one node may run the VM.
+func (c *vmCheck) mayMove() bool { return !slices.Contains(c.req.Pinned, c.svc.FullName()) }
+
+// shortestForwardDelay is the kernel's lower limit with STP. libvirt's own networks have it.
+const shortestForwardDelay = 2 * time.Second
+
 // network checks that a libvirt network is active, and that its bridge or interface exists. libvirt shows
 // a network in bridge mode as active even if the bridge is missing.
 func (c *vmCheck) network(ctx context.Context, name string) {
@@ -91,18 +109,17 @@ func (c *vmCheck) network(ctx context.Context, name string) {
 		Bridge struct {
 			Name string `xml:"name,attr"`
 		} `xml:"bridge"`
-		Forward struct {
-			Mode       string `xml:"mode,attr"`
-			Interfaces []struct {
-				Dev string `xml:"dev,attr"`
-			} `xml:"interface"`
-		} `xml:"forward"`
+		Forward forward `xml:"forward"`
 	}
 	o, ok := c.active(ctx, "network", "net", name, c.libvirt.Network)
 	switch {
 	case !ok || xml.Unmarshal([]byte(o.XML), &def) != nil:
 	case def.Bridge.Name != "":
 		c.link("bridge", def.Bridge.Name)
+		if def.Forward.natted() && c.mayMove() {
+			c.add(need("network", name), cluster.Unchecked, "virsh edit "+quote(c.svc.Name)+" # use a bridge that has an uplink",
+				"network %q uses NAT and is private to each host, so the guest's clients cannot follow it to another node", name)
+		}
 	case len(def.Forward.Interfaces) == 1 && def.Forward.Mode != "passthrough":
 		// The network attaches VMs to one host interface through macvtap.
 		c.link("interface", def.Forward.Interfaces[0].Dev)
@@ -112,13 +129,16 @@ func (c *vmCheck) network(ctx context.Context, name string) {
 func (c *vmCheck) link(kind, name string) {
 	t := uplinkTarget(kind, name)
 	c.use(t)
-	links, err := cached(c, "interfaces", "", netlink.Read)
+	links, err := c.links()
 	if err != nil {
 		c.note(unchecked(t, c.subject, err))
 	} else if p := probeLink(links, t); p != nil {
 		c.note(p)
 	} else if l, _ := links.Named(name); !l.Up {
 		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
+	} else if kind == "bridge" && l.ForwardDelay > shortestForwardDelay && c.mayMove() {
+		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" type bridge stp_state 0 # unless it guards against a loop; also in the network configuration, such as bridge.stp no",
+			"bridge %s uses STP, so a guest is unreachable for up to %.0f s after it migrates here", name, 2*l.ForwardDelay.Seconds())
 	}
 }
 

@@ -55,6 +55,10 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 			path, err = c.libvirt.VolumePath(ctx, pool, name, false)
 		}
 	}
+	if r.drive != "" && errors.Is(err, Missing) {
+		c.missingMedium(d.Image(), def.Path+"/"+name, r)
+		return ""
+	}
 	c.requireAs(r.missing, err, need("volume", pool+"/"+name), "virsh vol-list "+quote(pool))
 	return path
 }

@@ -15,7 +15,6 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/mounts"
-	"fangnetz/internal/sys/netlink"
 )
 
 // Target is an object that is probed continuously, such as a mount, a bridge or libvirtd. Its Need field
@@ -58,7 +57,7 @@ func Probe(ctx context.Context, n Node, t Target) *Problem {
 	case cluster.NeedSystemDisk:
 		return probeSystemDisk(n.Root, t)
 	case cluster.NeedUplink:
-		links, err := netlink.Read()
+		links, err := n.readLinks()
 		if err != nil {
 			return unchecked(t, "uplinks", err)
 		}

@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/netlink"
 )
 
 // Problem is one unmet requirement of a VM.
@@ -87,6 +88,9 @@ type Report struct {
 	Uses  map[string][]Target `json:",omitempty"`
 	Hooks bool                `json:",omitempty"` // libvirt has QEMU hook scripts
 	CPU   string              `json:",omitempty"` // see HostCPU
+	// Wired lists the node's links that have an uplink, and Portless those that certainly have none.
+	Wired    []string `json:",omitempty"`
+	Portless []string `json:",omitempty"`
 	// Passthrough holds the VMs that see the host's CPU. For a VM that runs on the node, its live XML counts.
 	Passthrough map[string]bool `json:",omitempty"`
 	Guests      []Guest         `json:",omitempty"` // the running VMs among those of Request.MigrateTo
@@ -102,6 +106,8 @@ type Node struct {
 	Definition func(svc conf.Service) (string, error)
 	// ImageStorage returns the storage on which the VM last used its images. It is nil if there are no VM records.
 	ImageStorage func(svc conf.Service) vmrecord.StorageMap
+	// Links lists the network interfaces. If it is nil, the kernel is asked.
+	Links func() (netlink.Links, error)
 	// Libvirt returns the libvirtd that the VM belongs to.
 	Libvirt func(svc conf.Service) (Libvirt, error)
 	// Requirements examines a <service> in a cluster.conf. If it is nil, no <service> is checked.

@@ -6,7 +6,6 @@ import (
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
-	"fangnetz/internal/sys/netlink"
 )
 
 // SoftwareCheck is the value of Problem.Check for a missing agent or script.
@@ -49,7 +48,7 @@ func (c *vmCheck) service(ctx context.Context) {
 	for _, name := range r.Links {
 		t := uplinkTarget("interface", name)
 		c.use(t)
-		if links, err := netlink.Read(); err == nil {
+		if links, err := c.links(); err == nil {
 			c.note(probeLink(links, t))
 		}
 	}

@@ -22,17 +22,18 @@ import (
 // required, because cmand restores it when it starts the VM.
 func (c *vmCheck) storage(ctx context.Context) {
 	if nvram := c.domain.OS.NVRAM; nvram.Source.File == "" {
-		c.disk(ctx, nvram.Disk, role{"UEFI variable store", cluster.Blocker})
+		c.disk(ctx, nvram.Disk, role{kind: "UEFI variable store", missing: cluster.Blocker})
 	} else {
 		c.directory(ctx, "UEFI variable", nvram.Source.File)
 	}
 	for _, f := range c.domain.Filesystems {
-		c.disk(ctx, domxml.Disk{Source: domxml.Source{Dir: f.Source.Dir}, ReadOnly: true}, role{"shared directory", cluster.Blocker})
+		c.disk(ctx, domxml.Disk{Source: domxml.Source{Dir: f.Source.Dir}, ReadOnly: true}, role{kind: "shared directory", missing: cluster.Blocker})
 	}
 	for _, d := range c.domain.Disks {
-		r := role{"disk", severityOf(d.Source.Policy)}
+		r := role{kind: "disk", missing: severityOf(d.Source.Policy)}
 		if d.Device == "cdrom" {
-			r.kind = "CD-ROM image"
+			// A migration needs the medium that is in the drive.
+			r.kind, r.drive, r.dispensable = string(cluster.NeedCD), d.Target.Dev, c.req.Live == "" && c.domain.Dispensable(d)
 		}
 		c.disk(ctx, d, r)
 	}
@@ -40,8 +41,10 @@ func (c *vmCheck) storage(ctx context.Context) {
 
 // role describes how the VM uses an image.
 type role struct {
-	kind    string
-	missing cluster.Severity // severity if the image does not exist; empty if the image is optional
+	kind        string
+	missing     cluster.Severity // severity if the image does not exist; empty if the image is optional
+	drive       string           // the target of a CD drive
+	dispensable bool             // the VM may start without the image if that has been deleted
 }
 
 // severityOf returns the severity of a missing object with the given startupPolicy, or "" if it is
@@ -93,14 +96,14 @@ func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) {
 	}
 	l := c.image(ctx, d, name, r)
 	if data := d.Source.Data; data != nil {
-		c.disk(ctx, likeDisk(*data, d), role{"data file", r.missing})
+		c.disk(ctx, likeDisk(*data, d), role{kind: "data file", missing: r.missing})
 	}
 	switch {
 	case d.Backing != nil:
 		// <backingStore> in the XML overrides the image's header. An empty element ends the chain.
 		backing := *d.Backing
 		backing.ReadOnly = true
-		c.disk(ctx, backing, role{"backing file", r.missing})
+		c.disk(ctx, backing, role{kind: "backing file", missing: r.missing})
 	case l.Readable && !c.targetsOnly && cmp.Or(d.Driver.Type, d.Format.Type) == "qcow2":
 		c.backingChain(ctx, d, l, r.missing)
 	}
@@ -136,6 +139,10 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 		c.add(n, r.missing, "mount "+quote(l.Unmounted), "%s is missing, because %s is not mounted", d.Path(), l.Unmounted)
 		return l
 	}
+	if r.drive != "" && r.missing != "" && errors.Is(lookupError(l.Err), Missing) {
+		c.missingMedium(name, d.Path(), r)
+		return l
+	}
 	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, missingRemedy(d.Path())) {
 		return l
 	}
@@ -158,11 +165,10 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 // isOldCopy reports whether an image is a local file or another device in the place of the shared one that the VM last used, and
 // if so records that as a problem.
 func (c *vmCheck) isOldCopy(name string, d domxml.Disk, l storage.Location) bool {
-	if mayDiffer := l.ImageStorage().Kind == vmrecord.LocalStorage || l.Device != ""; !mayDiffer || c.ImageStorage == nil {
+	if mayDiffer := l.ImageStorage().Kind == vmrecord.LocalStorage || l.Device != ""; !mayDiffer {
 		return false
 	}
-	recorded, _ := cached(c, "places", c.svc.Name, func() (vmrecord.StorageMap, error) { return c.ImageStorage(c.svc), nil })
-	err := recorded.Check(name, l.ImageStorage())
+	err := c.recordedStorage().Check(name, l.ImageStorage())
 	if err != nil {
 		remedy := "findmnt -T " + quote(d.Path()) + " # mount the storage; if the disk was moved here: " + vmrecord.MovedCommand(quote(c.svc.FullName()))
 		if errors.As(err, new(vmrecord.OtherDevice)) {
@@ -171,6 +177,15 @@ func (c *vmCheck) isOldCopy(name string, d domxml.Disk, l storage.Location) bool
 		c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, "%v", err)
 	}
 	return err != nil
+}
+
+// recordedStorage returns the storage on which the VM last used its images.
+func (c *vmCheck) recordedStorage() vmrecord.StorageMap {
+	if c.ImageStorage == nil {
+		return nil
+	}
+	recorded, _ := cached(c, "places", c.svc.Name, func() (vmrecord.StorageMap, error) { return c.ImageStorage(c.svc), nil })
+	return recorded
 }
 
 // missingRemedy returns the command that shows why a disk is missing.
@@ -186,7 +201,7 @@ func missingRemedy(path string) string {
 
 // unshared reports a writable disk on storage that only this node has.
 func (c *vmCheck) unshared(storage string) {
-	if !slices.Contains(c.req.Pinned, c.svc.FullName()) {
+	if c.mayMove() {
 		c.add(need("shared storage for", storage), cluster.Unshared, "virsh domblklist "+quote(c.svc.Name),
 			"a writable disk is on %s; after a failover the VM would find a different disk or none", storage)
 	}
@@ -237,10 +252,10 @@ func (c *vmCheck) backingChain(ctx context.Context, d domxml.Disk, l storage.Loc
 			return
 		}
 		if filepath.IsAbs(header.DataFile) && d.Source.Data == nil {
-			c.image(ctx, likeDisk(domxml.Disk{Source: domxml.Source{File: header.DataFile}}, d), header.DataFile, role{"data file", missing})
+			c.image(ctx, likeDisk(domxml.Disk{Source: domxml.Source{File: header.DataFile}}, d), header.DataFile, role{kind: "data file", missing: missing})
 		}
 		d = domxml.Disk{Source: domxml.Source{File: backingPath(path, header.Backing)}, ReadOnly: true}
-		if l = c.image(ctx, d, d.Image(), role{"backing file", missing}); !l.Readable || header.BackingFormat != "qcow2" {
+		if l = c.image(ctx, d, d.Image(), role{kind: "backing file", missing: missing}); !l.Readable || header.BackingFormat != "qcow2" {
 			return
 		}
 	}

@@ -1,12 +1,77 @@
 package readiness
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/netlink"
 )
+
+func (n Node) readLinks() (netlink.Links, error) {
+	if n.Links != nil {
+		return n.Links()
+	}
+	return netlink.Read()
+}
+
+// noteWiring reports which links have an uplink. A libvirt hook may add the port when a guest starts, so a node with
+// hooks has no link that is known to lack one.
+func (r *round) noteWiring() {
+	all, _ := r.links() // the check of each VM reports the error
+	for _, l := range all {
+		switch wiring := all.Wiring(l); {
+		case wiring == netlink.Wired:
+			r.report.Wired = append(append(r.report.Wired, l.Name), l.AltNames...)
+		case wiring == netlink.Portless && !r.report.Hooks:
+			r.report.Portless = append(append(r.report.Portless, l.Name), l.AltNames...)
+		}
+	}
+}
+
+// plugged reports the interfaces of a running VM that have lost their connection inside the host. A restart of the
+// host's network does that.
+func (c *vmCheck) plugged(ctx context.Context, live *domxml.Domain) {
+	links, _ := c.links()
+	if !slices.ContainsFunc(live.Interfaces, func(n domxml.Interface) bool { return unplugged(links, n) != nil }) {
+		return
+	}
+	// The guest may have started since the links were read, or may be stopping. Only an interface that it still
+	// has after a new reading counts.
+	links, err := c.readLinks()
+	after, _ := c.liveDocument(ctx)
+	if err != nil || after == nil || after.ID != live.ID {
+		return
+	}
+	for _, n := range after.Interfaces {
+		if slices.ContainsFunc(live.Interfaces, func(before domxml.Interface) bool { return before.Target == n.Target }) {
+			c.note(unplugged(links, n))
+		}
+	}
+}
+
+// unplugged returns the problem of an interface in live XML whose device has left its bridge or has vanished, or nil.
+// A tap that an administrator has moved to another bridge has none.
+func unplugged(all netlink.Links, n domxml.Interface) *Problem {
+	name, bridge := n.Target.Dev, n.Source.Bridge
+	lost := func(command, cause string) *Problem {
+		return &Problem{Need: uplinkTarget("", name).Need, Severity: cluster.Failing, Check: "uplinks", Command: command,
+			Text: cause + ", so the guest cannot reach the network"}
+	}
+	device, exists := all.Named(name)
+	named, _ := all.Named(bridge)
+	kernelBridge := bridge != "" && n.VirtualPort.Type == "" && (named.Kind == "bridge" || named.Name == "")
+	switch {
+	case name == "" || n.Link.State == "down":
+	case n.Type == "direct" && !exists:
+		return lost("clusvcadm --migrate VM # or detach and attach the interface", name+" has been deleted together with interface "+n.Source.Dev)
+	case kernelBridge && exists && device.Master == "":
+		return lost("ip link set "+quote(name)+" master "+quote(bridge), name+" has left bridge "+bridge)
+	}
+	return nil
+}
 
 // uplinkTarget returns the target for a link. kind is the noun for it in messages, such as "bridge".
 func uplinkTarget(kind, name string) Target {

@@ -1,0 +1,48 @@
+package readiness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/mounts"
+)
+
+// missingMedium records the problem of a CD image that is not at its path. A VM record lists it as `name`. The image
+// counts as deleted unless its share is known to be missing.
+func (c *vmCheck) missingMedium(name, path string, r role) {
+	table, err := cached(c, "mounts", "", func() (mounts.Table, error) { return mounts.Active(c.Root) })
+	share := c.recordedStorage().MediumMount(name)
+	if m := table.Of(path); m.Type == "autofs" {
+		share = m.Point
+	}
+	mounted := table.Of(share)
+	switch late := share != "" && (mounted.Point != share || mounted.Type == "autofs"); {
+	case late:
+		c.add(need(r.kind, path), r.missing, "mount "+quote(share)+" # or: "+c.ejectCommand(r.drive), "%s is missing, because %s is not mounted", path, share)
+	case r.dispensable && err == nil:
+		c.add(cluster.Need{Kind: cluster.NeedMedium, Name: name}, r.missing, c.ejectCommand(r.drive)+ejectHint, "%s %s %s", r.kind, path, Missing)
+	default:
+		c.add(need(r.kind, path), r.missing, c.ejectCommand(r.drive)+ejectHint, "%s %s %s", r.kind, path, Missing)
+	}
+}
+
+const ejectHint = " # on the VM's node; omit --live if the drive is empty or the VM is off"
+
+func (c *vmCheck) ejectCommand(drive string) string {
+	return fmt.Sprintf("virsh change-media %s %s --eject --config --live", quote(c.svc.Name), quote(drive))
+}
+
+// insertedMedia reports the CD images that a running VM still has open although they have been deleted. The target
+// of a migration could not open them.
+func (c *vmCheck) insertedMedia(ctx context.Context, live *domxml.Domain) {
+	for _, d := range live.Disks {
+		needed := d.Device == "cdrom" && d.Source.File != "" && severityOf(d.Source.Policy) == cluster.Blocker
+		if needed && errors.Is(c.stat(ctx, d.Source.File), Missing) {
+			c.note(&Problem{Need: need("drive", d.Target.Dev), Severity: cluster.MigrationBlocker, Check: diskCheck, Command: c.ejectCommand(d.Target.Dev),
+				Text: fmt.Sprintf("drive %s holds the deleted image %s", d.Target.Dev, d.Source.File)})
+		}
+	}
+}
