@@ -133,8 +133,16 @@ func TestFaults(t *testing.T) {
 		"libvirt-guests is enabled": {func(f *fixture) { f.host.LibvirtGuests = func(string) (bool, string) { return true, "/etc/x" } }, "warning libvirt libvirt-guests is enabled (/etc/x)"},
 		"start guard off":           {func(f *fixture) { f.conf = strings.Replace(f.conf, ` start_guard="1"`, "", 1) }, "advice start guard the start guard is off"},
 		"hook missing":              {func(f *fixture) { delete(f.files, startguard.HookFile) }, "warning start guard start_guard is set"},
-		"no lock manager":           {func(f *fixture) { f.host.LockManager = func(string) (string, error) { return "", nil } }, "advice locks disk locking is disabled"},
-		"libvirt starts a machine":  {func(f *fixture) { f.files["/etc/libvirt/qemu/autostart/vm1.xml"] = "" }, "warning autostart enabled for vm:vm1"},
+		"no lock manager and no guard": {func(f *fixture) {
+			f.conf, f.host.LockManager = strings.Replace(f.conf, ` start_guard="1"`, "", 1), func(string) (string, error) { return "", nil }
+		}, "advice locks disk locking is disabled\nadvice start guard the start guard is off"},
+		"a guest may sleep": {func(f *fixture) {
+			const devices = "<devices><graphics type='vnc'/><channel><target name='org.qemu.guest_agent.0'/></channel></devices>"
+			f.host.Definition = func(conf.Service) (string, error) {
+				return "<domain><name>vm1</name><features><acpi/></features>" + devices + "</domain>", nil
+			}
+		}, "advice guest access vm:vm1 may suspend to RAM"},
+		"libvirt starts a machine": {func(f *fixture) { f.files["/etc/libvirt/qemu/autostart/vm1.xml"] = "" }, "warning autostart enabled for vm:vm1"},
 		"no display and no agent": {func(f *fixture) {
 			f.host.Definition = func(conf.Service) (string, error) { return "<domain><name>vm1</name></domain>", nil }
 		}, "advice guest access no console for vm:vm1\nadvice guest access cannot watch vm:vm1"},

@@ -68,7 +68,11 @@ func locks(_ context.Context, h *host, out *notes) error {
 	if err != nil {
 		return err
 	}
-	if manager == "" || manager == "nop" {
+	unlocked := manager == "" || manager == "nop"
+	if unlocked && h.Conf.StartGuard {
+		return nil // the guard refuses the second start that a lock would
+	}
+	if unlocked {
 		out.advise("editor /etc/libvirt/qemu.conf # lock_manager = \"lockd\"; for block devices also file_lockspace_dir in qemu-lockd.conf", "libvirt disk locking is disabled (lock_manager in qemu.conf); only fencing and QEMU's file locks prevent two nodes from writing to the same disk")
 		return nil
 	}

@@ -109,6 +109,9 @@ const maxNamed = 5
 // problem records the result of a check or probe as one finding for all services that it affects.
 func (n *notes) problem(p readiness.Problem, services []string) {
 	effect, subject := effects[p.Severity], strings.Join(services[:min(len(services), maxNamed)], ", ")
+	if p.Need.Kind == cluster.NeedMedium {
+		effect.severity, effect.text = cluster.FoundWarning, " would start on this node with an empty drive"
+	}
 	if more := len(services) - maxNamed; more > 0 {
 		subject += " and " + cluster.Plural(more, "other VM")
 	}
@@ -118,9 +121,10 @@ func (n *notes) problem(p readiness.Problem, services []string) {
 	n.add(p.Check, cmp.Or(effect.severity, cluster.FoundWarning), p.Command, subject+p.Text)
 }
 
-// guestAccess names the VMs that lack a device which is needed in an emergency, because adding it takes a restart.
+// guestAccess names the VMs that lack a device which is needed in an emergency, or that may sleep. Each change takes a
+// restart.
 func guestAccess(_ context.Context, h *host, out *notes) error {
-	var noDisplay, noChannel []string
+	var noDisplay, noChannel, sleepers []string
 	for _, m := range h.vms() {
 		if unreadable := m.domain.Name == ""; unreadable {
 			continue
@@ -131,6 +135,9 @@ func guestAccess(_ context.Context, h *host, out *notes) error {
 		if !m.domain.HasAgentChannel() {
 			noChannel = append(noChannel, m.FullName())
 		}
+		if m.domain.MaySleep() {
+			sleepers = append(sleepers, m.FullName())
+		}
 	}
 	if len(noDisplay) > 0 {
 		out.advise("virt-xml NAME --add-device --graphics vnc,listen=none # applies at the next start",
@@ -139,6 +146,10 @@ func guestAccess(_ context.Context, h *host, out *notes) error {
 	if len(noChannel) > 0 {
 		out.advise("virt-xml NAME --add-device --channel unix,target.type=virtio,target.name=org.qemu.guest_agent.0 # applies at the next start",
 			"without an agent channel, heartbeat and ready cannot watch %s", cluster.Abbreviate(noChannel))
+	}
+	if len(sleepers) > 0 {
+		out.advise("virt-xml NAME --edit --pm suspend_to_mem.enabled=off,suspend_to_disk.enabled=off # applies at the next start",
+			"%s may suspend to RAM, as an idle desktop does; the cluster takes a sleeping guest for a failed one, and forces it off", cluster.Abbreviate(sleepers))
 	}
 	return nil
 }
