@@ -234,6 +234,8 @@ ifeq ($(LAYOUT),redhat)
 	install -D -m 644 -t $(DESTDIR)/usr/share/selinux/packages contrib/packages/rpm/fangnetz.cil
 	install -m 755 contrib/packages/rpm/prepare-host $(DESTDIR)/usr/lib/fangnetz
 	[ -n '$(DESTDIR)' ] || /usr/lib/fangnetz/prepare-host
+else
+	[ -e $(DESTDIR)/etc/needrestart/conf.d/fangnetz.conf ] || install -D -m 644 contrib/etc/needrestart.conf $(DESTDIR)/etc/needrestart/conf.d/fangnetz.conf
 endif
 
 # The packages are reproducible. Between releases, their version includes the commit's time and hash.

@@ -123,6 +123,8 @@ END`, `^403\n303\n$`, ``, ``},
 		{"cman enables cmand", `systemctl enable cman; systemctl is-enabled cmand; systemctl disable rgmanager; systemctl is-enabled cmand; [ $? = 1 ]`,
 			`\nenabled\n(.|\n)*\ndisabled\n$`, ``, ``},
 		{"the logs are rotated", `echo old >/var/log/cluster/corosync.log; logrotate -f /etc/logrotate.d/cmand; cat /var/log/cluster/corosync.log.1`, `^old\n$`, ``, ``},
+		{"needrestart spares cmand", `perl -e 'do "/etc/needrestart/conf.d/fangnetz.conf"; for $re (keys %{$nrconf{override_rc}}) {
+			print "$_ $nrconf{override_rc}{$re}\n" for grep /$re/, qw(cmand.service luci.service) }'`, `^cmand.service 0\n$`, ``, ``},
 		{"an upgrade restarts cmand and stops nothing", addHooks + `echo '#mine' >>/etc/default/cman; ` + install + `tail -1 /etc/default/cman`,
 			`#mine\n$`, `(?m)^try-restart cmand.service$`, `(?m)^stop|mask`},
 		{"a member that runs 0.2 must go through 0.7", `mkdir /old /member; echo 'echo cmand version 0.2.0' >/old/cmand; echo 'seq 2' >/member/cman_tool
