@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/netlink"
 )
 
@@ -21,4 +23,23 @@ func uplinks(_ context.Context, h *host, out *notes) error {
 		}
 	}
 	return nil
+}
+
+// noteWiring records whether the links of the VMs have an uplink port, for comparison between the nodes of each VM.
+func noteWiring(h *host, out *notes, vms []conf.Service, report readiness.Report) {
+	for _, svc := range vms {
+		scope := ""
+		if len(h.Conf.AllowedNodes(svc.Domain)) < len(h.Conf.Nodes) {
+			scope = " in failover domain " + svc.Domain
+		}
+		for _, t := range report.Uses[svc.FullName()] {
+			switch link := t.Need.Name; {
+			case t.Need.Kind != cluster.NeedUplink:
+			case slices.Contains(report.Wired, link):
+				out.fact("uplinks", link+scope, "yes")
+			case slices.Contains(report.Portless, link):
+				out.fact("uplinks", link+scope, "no")
+			}
+		}
+	}
 }

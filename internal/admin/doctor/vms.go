@@ -59,6 +59,7 @@ func vmReadiness(ctx context.Context, h *host, out *notes) error {
 		out.fact("host uuid", report.HostUUID, "libvirt")
 	}
 	nfs(h, out, report.Uses)
+	noteWiring(h, out, vms, report)
 	var problems []readiness.Problem
 	// The keys hold only the severity and the text, because the other fields differ between VMs.
 	services := map[readiness.Problem][]string{}
