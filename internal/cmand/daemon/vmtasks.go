@@ -154,7 +154,7 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		if err := inTime(ctx, filesTime, func(context.Context) error { return x.keeper(c).StartFailed(svc, record) }); err != nil {
+		if err := inTime(ctx, filesTime, func(context.Context) error { return x.keeper(c).NoteInstalled(svc, record, a.Record.Version) }); err != nil {
 			x.Warn("the failed start may leave a definition in libvirt", "service", a.Service, "err", err)
 		}
 		return record.ExplainStart(a.Service, err)

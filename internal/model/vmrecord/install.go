@@ -139,17 +139,15 @@ func (r Record) ExplainStart(service string, err error) error {
 		err, r.Disks[i].Difference(), service)
 }
 
-// StartFailed records that cmand, not an administrator, created any definition that the failed start left
-// in libvirt.
-func (k Keeper) StartFailed(svc conf.Service, r Record) error { return k.noteInstalled(svc, r, 0) }
-
-// noteInstalled stores what cmand has put into libvirt. `offered` is the generation for Keeper.offered, or 0.
-func (k Keeper) noteInstalled(svc conf.Service, r Record, offered uint64) error {
+// NoteInstalled records that cmand, not an administrator, has put a generation into libvirt without running the VM, as
+// a failed start does.
+func (k Keeper) NoteInstalled(svc conf.Service, r Record, version cluster.RecordVersion) error {
 	payload, err := r.Encode()
 	if err != nil || r.UUID == "" {
 		return err
 	}
-	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: cluster.RecordVersion{Generation: offered, Hash: Hash(payload)}, Payload: payload})
+	version = cluster.RecordVersion{Term: version.Term, Generation: version.Generation, Hash: Hash(payload)}
+	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: version, Payload: payload})
 }
 
 // installed returns the last version of the record whose state was in this node's libvirt (this node was its

@@ -11,14 +11,14 @@ import (
 // offer puts a VM that is down into this node's libvirt, so that an administrator can edit it although its holder is
 // absent. It installs the whole record, as a start does, because the domain can also be started with virsh.
 func (k Keeper) offer(ctx context.Context, svc conf.Service, local Local, newest Copy) error {
-	if local.Exists && (local.Definition == newest.Definition || k.offered(svc, newest.Version)) {
+	if k.isInstalled(svc, local, newest.Version) {
 		return nil
 	}
 	r, err := k.Prepare(ctx, svc, newest.Version, "")
 	if err != nil || r.Definition == "" {
 		return err
 	}
-	if err := k.noteInstalled(svc, r, 0); err != nil {
+	if err := k.NoteInstalled(svc, r, newest.Version); err != nil {
 		return err
 	}
 	if err := k.Host.Define(ctx, svc, r.Definition); err != nil {
@@ -29,11 +29,13 @@ func (k Keeper) offer(ctx context.Context, svc conf.Service, local Local, newest
 		return err
 	}
 	r.Definition = local.Definition
-	return k.noteInstalled(svc, r, newest.Version.Generation)
+	return k.NoteInstalled(svc, r, newest.Version)
 }
 
-// offered reports whether this node's libvirt has got a generation from Keeper.offer.
-func (k Keeper) offered(svc conf.Service, version cluster.RecordVersion) bool {
+// isInstalled reports whether Keeper.offer or a failed start has put a generation into this node's libvirt, and its
+// definition is still there.
+func (k Keeper) isInstalled(svc conf.Service, local Local, version cluster.RecordVersion) bool {
 	c, err := Read(k.Store.files, svc.FullName(), installedFile)
-	return err == nil && c.Version.Generation != 0 && c.Version.Generation == version.Generation
+	current := err == nil && c.Version.Term == version.Term && c.Version.Generation == version.Generation
+	return current && local.Exists && local.Definition == c.Definition
 }

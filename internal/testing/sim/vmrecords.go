@@ -218,7 +218,8 @@ func (h *host) outdatedCopies() []string {
 	return slices.DeleteFunc(h.proc.records.Leftovers(), func(name string) bool {
 		role, ok := h.proc.core.Manager().RecordRole(name, h.ID)
 		heldElsewhere := ok && role.Quiet && !role.Holder && role.Version.Holder != h.ID
-		outdated := heldElsewhere && h.Runs[name] == nil && h.proc.records.Has(name, role.Version)
+		standsIn := role.Offered && h.TPM[name] == h.storedTPM(name) // the copy is current, and is there to be edited
+		outdated := heldElsewhere && !standsIn && h.Runs[name] == nil && h.proc.records.Has(name, role.Version)
 		return !outdated
 	})
 }
