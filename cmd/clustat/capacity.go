@@ -16,14 +16,3 @@ func violationsJSON(st cluster.Status) (list []jsonViolation) {
 	}
 	return list
 }
-
-// placementHint returns one warning line per anti-affinity violation, and the balancer's notice.
-func placementHint(st cluster.Status) (hint string) {
-	for _, v := range st.Violations {
-		hint += "Warning: " + v.Describe(st.NodeName(v.Node, "unknown")) + "; try clusvcadm --rebalance.\n"
-	}
-	if text := st.Balance.Notice(); text != "" {
-		hint += text + ".\n"
-	}
-	return hint
-}

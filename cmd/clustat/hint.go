@@ -37,85 +37,42 @@ func (c *command) resolveNames(st cluster.Status, in *invocation) {
 	}
 }
 
-// rebootHint returns a line about a rolling reboot that has not ended, or "".
-func rebootHint(st cluster.Status) string {
-	if notice := st.Reboot.Notice(); notice != "" {
-		return notice + ".\n"
+// explain returns what follows the table on a terminal: the alarms, and then what is no fault.
+func (c *command) explain(f alarm.Facts, opts options) string {
+	st := f.Status
+	text := alarmList(c.withReport(f), opts) + waitHint(st, opts) + c.offHint(st, opts) + planHint(st)
+	if text == "" {
+		return ""
 	}
-	return ""
+	return "\n" + text
 }
 
-// deviceHint says why this node has no quorum, or why the quorum device does not vote on it, or returns "".
-func deviceHint(st cluster.Status) string {
-	if shown := st.Waiting == st.Member(st.Local).Problem; st.Waiting != "" && !shown {
-		return "Waiting for quorum: " + st.Waiting + ".\n"
+// planHint returns a line for each of a planned stop, a rolling reboot and the balancer's advice.
+func planHint(st cluster.Status) (hint string) {
+	if st.Manager.Stopping {
+		hint = "Notice: " + cluster.StoppingNotice + ".\n"
 	}
-	if d := st.Device; d != nil && !d.Voting && d.Problem != "" {
-		return "The " + d.Title() + " does not vote: " + strings.TrimSuffix(d.Problem, ".") + ".\n"
+	if text := st.Reboot.Notice(); text != "" && st.Reboot.Incident == nil { // a stopped plan has an alarm
+		hint += text + ".\n"
 	}
-	return ""
+	if text := st.Balance.Notice(); text != "" {
+		hint += text + ".\n"
+	}
+	return hint
 }
 
-// fencingHint explains why the services of a quorate cluster wait for fencing, or returns "".
-func fencingHint(st cluster.Status) string {
-	override := ""
-	if slices.ContainsFunc(st.Fencing, func(f cluster.Fencing) bool { return !f.Running && f.Waiting == "" }) {
-		override = "If you have verified that a node is powered off, run fence_ack_manual NODE.\n"
-	}
-	var nodes []string
-	failures := ""
-	for _, f := range st.Fencing {
-		name := st.NodeName(f.Node, "node "+f.Node.String())
-		nodes = append(nodes, name)
-		if cause := f.Cause(); cause != "" {
-			failures += fmt.Sprintf("%s is not fenced, so its services cannot fail over: %s.\n", name, strings.TrimSuffix(cause, "."))
-		}
-		if f.Waiting != "" {
-			failures += fmt.Sprintf("Waiting for %s: %s.\n", name, f.Waiting)
-		}
-	}
-	waiting := ""
-	if len(nodes) > 0 && slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.State == cluster.Uninitialized }) {
-		waiting = "Services stay uninitialized until these nodes join or are fenced: " + strings.Join(nodes, ", ") + ".\n"
-	}
-	switch {
-	case !st.Quorate:
-	case failures != "":
-		return waiting + failures + override
-	case waiting != "":
-		return waiting + override
-	}
-	return ""
-}
-
-// maxIncidentHints limits the number of lines about incidents, so that a fault that affects all VMs does not
-// scroll the table off the screen.
-const maxIncidentHints = 10
-
-// incidentHint returns one line for each selected service that has an incident, which means that the service
-// should run but is not known to be running completely. The services that wait in the start order follow.
-func incidentHint(st cluster.Status, opts options) string {
-	var lines, waits []string
+// waitHint returns a line for each selected service that waits in the start order.
+func waitHint(st cluster.Status, opts options) string {
+	var waits []string
 	for _, s := range st.Services {
-		selected := opts.selects(s.Name)
-		if s.Incident != nil && selected {
-			lines = append(lines, strings.TrimSuffix(s.Incident.Describe(s.Name), ".")+".\n")
-		} else if len(s.WaitsFor) > 0 && selected {
+		if s.Incident == nil && len(s.WaitsFor) > 0 && opts.selects(s.Name) {
 			waits = append(waits, s.Name+" "+cluster.WaitText(s.WaitsFor)+".\n")
 		}
 	}
-	for _, a := range alarm.List(alarm.Facts{Status: st}) {
-		if (a.Code == alarm.GuestNotReady || a.Code == alarm.GuestAgent) && opts.selects(a.Service) {
-			lines = append(lines, "Warning: "+a.Text+".\n")
-		}
+	if more := len(waits) - maxAlike; more > 1 {
+		waits = append(waits[:maxAlike], fmt.Sprintf("%d more services wait; see clustat --json.\n", more))
 	}
-	if more := len(lines) - maxIncidentHints; more > 1 {
-		lines = append(lines[:maxIncidentHints], fmt.Sprintf("%d more services have incidents; see clustat --json.\n", more))
-	}
-	if more := len(waits) - maxIncidentHints; more > 1 {
-		waits = append(waits[:maxIncidentHints], fmt.Sprintf("%d more services wait; see clustat --json.\n", more))
-	}
-	return strings.Join(append(lines, waits...), "")
+	return strings.Join(waits, "")
 }
 
 func (opts options) selects(service string) bool {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -88,7 +89,7 @@ func TestAlarmOnAWatchedScreen(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	c := fixed()
 	c.stdout, c.stderr = &stdout, &stderr
-	c.round(st, options{columns: 80, compat: c.compat, watch: true}, "")
+	c.round(alarm.Facts{Status: st}, options{columns: 80, compat: c.compat, watch: true}, "")
 	if !strings.HasSuffix(stdout.String(), "\n\n *** vm:web is active on node1 and unknown (split brain) ***\n") || stderr.Len() > 0 {
 		t.Errorf("stdout %q, stderr %q", stdout.String(), stderr.String())
 	}

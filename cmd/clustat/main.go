@@ -2,7 +2,7 @@
 //
 // The requested output, `... states unavailable: ...` and the usage message go to stdout. Option errors
 // (`clustat: ...`), `Could not connect to CMAN: ...` and warnings go to stderr. An example of a warning is a
-// service that is active on several nodes.
+// service that is active on several nodes. On a terminal, the alarm list replaces the warnings.
 //
 // RHCS_COMPAT selects the RHEL release whose output is emulated (compat.go).
 //

@@ -21,6 +21,7 @@ type options struct {
 	user     bool // the user is not root, so members are listed as corosync reports them
 	columns  int
 	terminal bool // stdout is a terminal
+	attended bool // stderr is one too, and the alarm list replaces the warnings of the text output
 	compat   compatMode
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
 	"fangnetz/internal/sys/wait"
@@ -43,8 +43,9 @@ func (c *command) noAnswer(err error) int {
 func (c *command) show(st cluster.Status, opts options, interval time.Duration) int {
 	term := openTerminal(c.stdout)
 	opts.columns, opts.terminal = term.columns, term.is
+	facts := alarm.Facts{Status: st}
 	if interval == 0 {
-		return c.round(st, opts, "")
+		return c.round(facts, opts, "")
 	}
 	clear := term.clear
 	if opts.json {
@@ -53,23 +54,25 @@ func (c *command) show(st cluster.Status, opts options, interval time.Duration) 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	for {
-		status := c.round(st, opts, clear)
+		status := c.round(facts, opts, clear)
 		if ctx.Err() != nil {
 			return status
 		}
 		wait.Sleep(ctx, interval)
-		name := st.Cluster.Name
-		var err error
-		if st, err = c.ask(); err != nil {
+		if st, err := c.ask(); err != nil {
 			c.noAnswer(err)
-			st = cluster.Status{Cluster: cluster.Info{Name: name}}
+			facts = alarm.Facts{Status: cluster.Status{Cluster: cluster.Info{Name: facts.Status.Cluster.Name}}, NoStatus: wire.SystemError(err)}
+		} else {
+			facts = alarm.Facts{Status: st}
 		}
 	}
 }
 
-// round prints st with a single write. Warnings, such as for a service that is active on several nodes,
+// round prints the status with a single write. Warnings, such as for a service that is active on several nodes,
 // go to stderr, so that the table keeps its format for programs that parse it.
-func (c *command) round(st cluster.Status, opts options, clear string) int {
+func (c *command) round(f alarm.Facts, opts options, clear string) int {
+	st := f.Status
+	opts.attended = opts.terminal && getopt.IsTerminal(c.stderr) && !opts.xml && !opts.json
 	var b bytes.Buffer
 	b.WriteString(clear)
 	status := render(&b, st, opts, c.now())
@@ -79,13 +82,12 @@ func (c *command) round(st cluster.Status, opts options, clear string) int {
 		refusals(c.stderr, st, opts)
 	}
 	c.stdout.Write(b.Bytes())
-	if !opts.watch && !alone {
+	if opts.attended {
+		io.WriteString(c.stderr, c.explain(f, opts))
+	} else if !opts.watch && !alone {
 		for _, alarm := range alarms(st, opts) {
 			fmt.Fprintf(c.stderr, "Warning: %s\n", alarm)
 		}
-	}
-	if getopt.IsTerminal(c.stdout) && !opts.xml && !opts.json {
-		io.WriteString(c.stderr, cmp.Or(fencingHint(st), incidentHint(st, opts), deviceHint(st))+c.offHint(st, opts)+placementHint(st)+rebootHint(st))
 	}
 	return status
 }
@@ -120,7 +122,7 @@ func (c *command) watch(ctx context.Context, opts options) int {
 		// Skip an event that reports only migration progress and leaves the status unchanged.
 		if last == nil || !reflect.DeepEqual(ev.Status, *last) {
 			last = &ev.Status
-			status = c.round(ev.Status, opts, clear)
+			status = c.round(alarm.Facts{Status: ev.Status}, opts, clear)
 		}
 		return nil
 	})

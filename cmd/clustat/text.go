@@ -31,7 +31,7 @@ func renderText(w io.Writer, st cluster.Status, v view, opts options, now time.T
 	case opts.compat.needsStates && (opts.member == nil || opts.service != nil):
 		status = notFound
 	}
-	if opts.watch {
+	if opts.watch && !opts.attended {
 		for _, alarm := range alarms(st, opts) {
 			what, _, _ := strings.Cut(alarm, "; ")
 			fmt.Fprintf(w, "\n *** %s ***\n", what)
