@@ -34,7 +34,7 @@ func (c *command) ask(ctx context.Context, q options) int {
 	}
 	name := ""
 	if q.target != nil {
-		m, ok := c.target(st, *q.target, q.whole())
+		m, ok := c.target(st, q)
 		if !ok {
 			return 1
 		}
@@ -77,7 +77,17 @@ func (c *command) ask(ctx context.Context, q options) int {
 	if was := idle(a, st); was != "" && answer.Result == cluster.Success {
 		c.hint("Nothing has changed: %s was already %s.", q.service, was)
 	}
+	c.hintTemporary(a, st, answer)
 	return answer.Result.ExitStatus()
+}
+
+// hintTemporary says that a stop does not last. st is the status before the request.
+func (c *command) hintTemporary(a wire.Action, st cluster.Status, answer wire.Answer) {
+	stopped := a.Verb == cluster.Stop && answer.Result == cluster.Success
+	if stopped && st.Service(a.Service).State != cluster.Disabled {
+		c.hint("A stop is temporary: %s starts again by itself, as when cluster.conf changes or a node joins, leaves or is undrained.\n"+
+			"To keep it off, run clusvcadm --shutdown %s", a.Service, cluster.ShellWord(a.Service))
+	}
 }
 
 // known resolves a service name that fullName has given the type service, because the user typed none.

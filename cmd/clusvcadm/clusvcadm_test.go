@@ -39,7 +39,7 @@ func TestTarget(t *testing.T) {
 				members = append(members, cluster.Member{ID: cluster.NodeID(word[0] - '0'), Name: string(word[2:])})
 			}
 			var out bytes.Buffer
-			m, ok := (&command{stdout: &out}).target(cluster.Status{Members: members}, c.typed, false)
+			m, ok := (&command{stdout: &out}).target(cluster.Status{Members: members}, options{verb: cluster.Relocate, target: &c.typed})
 			if ok != (c.found != "") || ok && m.Name != c.found || out.String() != c.output {
 				t.Errorf("target(%q) = %q, %v, saying %q; want %q, saying %q", c.typed, m.Name, ok, out.String(), c.found, c.output)
 			}
@@ -152,7 +152,7 @@ func TestFailureOfTheDaemonIsNoSuccess(t *testing.T) {
 func TestDrainDoesNotGuess(t *testing.T) {
 	st := cluster.Status{Members: []cluster.Member{{ID: 1, Name: "host1-cluster.example.com"}, {ID: 10, Name: "host10-cluster.example.com"}, {ID: 3, Name: "spare"}}}
 	for typed, want := range map[string]cluster.NodeID{"host1": 1, "host10.example.com": 10, "sp": 3, "host": 0, "host102": 0, "spore": 0} {
-		if m, ok := (&command{stdout: &strings.Builder{}}).target(st, typed, true); ok != (want != 0) || ok && m.ID != want {
+		if m, ok := (&command{stdout: &strings.Builder{}}).target(st, options{verb: cluster.Drain, target: &typed}); ok != (want != 0) || ok && m.ID != want {
 			t.Errorf("%s is node %d, %v; want %d", typed, m.ID, ok, want)
 		}
 	}

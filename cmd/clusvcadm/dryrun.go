@@ -13,7 +13,11 @@ import (
 // result, and returns the exit status for that result.
 func (c *command) try(ctx context.Context, a wire.Action, st cluster.Status, text string) int {
 	answer, err := c.client.DryRun(ctx, a)
-	return c.showDryRun(a.Service, st, text, answer, err)
+	status := c.showDryRun(a.Service, st, text, answer, err)
+	if err == nil {
+		c.hintTemporary(a, st, answer)
+	}
+	return status
 }
 
 // showDryRun prints the response to a dry run, and returns the exit status.

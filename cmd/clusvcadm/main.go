@@ -59,6 +59,7 @@ type options struct {
 	verb     cluster.Verb
 	service  string // the service name with its type, as in vm:web
 	bare     bool   // the service name was given without a type
+	worded   bool   // the action was given as one of wordOptions
 	target   *string
 	byDomain bool
 	dryRun   bool
@@ -161,7 +162,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 			return c.usage(program)
 		}
 		if verb := cluster.VerbOfOption("-" + string(opt.Letter)); verb != "" {
-			q.choosesTarget = opt.Long != "" || getopt.Attended(c.stderr)
+			q.worded = opt.Long != ""
+			q.choosesTarget = q.worded || getopt.Attended(c.stderr)
 			q.verb, q.service, q.bare = verb, fullName(opt.Arg), !strings.Contains(opt.Arg, ":")
 		}
 		if q.byDomain && q.target != nil {

@@ -12,21 +12,25 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// target returns the member that name refers to. A case-insensitive exact match is preferred, and is returned
+// target returns the member that q names. A case-insensitive exact match is preferred, and is returned
 // with the name as the user typed it. Otherwise the member with the longest common prefix is chosen, and that
 // choice is printed. The second result is false for a tie, no match or the quorum device
 // (docs/dev/rhcs/clusvcadm.md, "Member names").
 //
-// `strict` is for the options that RHCS lacks. They accept only a result of findHost, or a prefix of the name.
-func (c *command) target(st cluster.Status, name string, strict bool) (cluster.Member, bool) {
-	members := st.Members
+// The options that RHCS lacks also accept a result of findHost, without a message. Apart from that, --drain and
+// --undrain accept only a prefix of the name.
+func (c *command) target(st cluster.Status, q options) (cluster.Member, bool) {
+	members, name := st.Members, *q.target
 	for _, m := range members {
 		if m.ID != 0 && strings.EqualFold(m.Name, name) {
 			m.Name = name
 			return m, true
 		}
 	}
-	fmt.Fprintf(c.stdout, "'%s' not in membership list\n", name)
+	host, err := findHost(st, name)
+	if err == nil && (q.whole() || q.worded) {
+		return host, true
+	}
 	var best cluster.Member
 	longest, second := 0, 0
 	for _, m := range members {
@@ -34,17 +38,16 @@ func (c *command) target(st cluster.Status, name string, strict bool) (cluster.M
 			best, longest, second = m, n, longest
 		}
 	}
-	if strict {
-		isPrefix := longest == len(name)
-		switch m, err := findHost(st, name); {
-		case err == nil:
-			best, longest, second = m, len(name), 0
-		case isPrefix:
-		case !errors.As(err, new(cluster.UnknownNode)): // several nodes fit
+	isPrefix := longest == len(name)
+	if q.whole() && !isPrefix {
+		if severalFit := !errors.As(err, new(cluster.UnknownNode)); severalFit {
 			longest, second = len(name), len(name)
-		case longest != second:
+		} else if longest != second {
 			longest = 0
 		}
+	}
+	if accepted := isPrefix && longest > second; !accepted || !q.whole() && !q.worded {
+		fmt.Fprintf(c.stdout, "'%s' not in membership list\n", name)
 	}
 	switch {
 	case longest == 0:
