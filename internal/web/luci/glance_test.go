@@ -93,8 +93,7 @@ func (w workday) releaseAndProtect() {
 	w.fits("released")
 	w.open("/")
 	w.sees(`[id="vm:wiki"]`, "started")
-	w.sees("#well", "1 running guest is not protected.")
-	w.sees("#said", "not in cluster.conf: web")
+	w.sees("#well strong", "not in cluster.conf: web")
 	w.fits("unmanaged")
 
 	w.act("/service?name=vm:wiki", ".ways", "stop")

@@ -109,7 +109,7 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	if name != "status" {
 		v.Banners = bannersOf(v.Banners, title)
 	} else {
-		v.Verdict = v.Summary()
+		v.summarize()
 	}
 	if len(v.Tasks) > 0 && name != "tasks" && (v.Tasks[0].Ended.IsZero() || q.site.now().Sub(v.Tasks[0].Ended) < shown) {
 		v.Recent = &v.Tasks[0]

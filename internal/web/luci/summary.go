@@ -8,12 +8,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// summary is the verdict at the top of the Status page.
+// summary is the top of the Status page.
 type summary struct {
-	Healthy  bool
-	Assumes  bool   // the Protection section lists assumptions
-	Headline string // empty if only the banners have something to report
-	Counts   string // nodes, services and guests
+	Lead    *banner // the worst alarm, or else the first notice; nil if there is neither
+	Healthy bool
+	Assumes bool   // the Protection section lists assumptions
+	Counts  string // nodes, services and guests; empty if the state is not current or the cluster is stopping
 }
 
 // assumption is a condition of failover that the protection report cannot verify.
@@ -22,31 +22,30 @@ type assumption struct {
 	Link, More string
 }
 
-// Summary returns the verdict on the cluster, or nil if its state is not current or it is stopping.
-func (v view) Summary() *summary {
+// summarize sets the Verdict, and moves the leading banner into it.
+func (v *view) summarize() {
+	s := &summary{}
+	v.Verdict = s
+	lead := slices.IndexFunc(v.Banners, func(b banner) bool { return b.Bad && !b.past })
+	if lead < 0 {
+		lead = slices.IndexFunc(v.Banners, func(b banner) bool { return !b.past })
+	}
+	if lead >= 0 {
+		s.Lead = new(v.Banners[lead])
+		v.Banners = slices.Delete(v.Banners, lead, lead+1)
+	}
 	if !v.responds || !v.Status.Quorate || v.Planned() {
-		return nil
+		return
 	}
-	running, unprotected := v.countGuests()
-	s := &summary{Counts: v.counts(running), Assumes: len(v.Assumptions()) > 0}
 	unsettled := func(s cluster.Service) bool { return !slices.Contains(settledStates, s.State) }
-	quiet := !slices.ContainsFunc(v.Banners, func(b banner) bool { return !b.past }) && !slices.ContainsFunc(v.Status.Services, unsettled)
-	switch {
-	case unprotected == 1:
-		s.Headline = "1 running guest is not protected."
-	case unprotected > 1:
-		s.Headline = fmt.Sprintf("%d running guests are not protected.", unprotected)
-	case v.Protection == nil:
-		s.Headline = "The protection of the services is unknown."
-	case quiet && len(v.unlisted()) == 0:
-		s.Healthy, s.Headline = true, "The cluster is healthy."
-	}
-	return s
+	known := v.Protection != nil && len(v.unlisted()) == 0
+	s.Healthy = s.Lead == nil && known && !slices.ContainsFunc(v.Status.Services, unsettled)
+	s.Counts, s.Assumes = v.counts(), len(v.Assumptions()) > 0
 }
 
 var settledStates = []cluster.State{cluster.Started, cluster.Disabled, cluster.Stopped}
 
-func (p picture) counts(guests int) string {
+func (p picture) counts() string {
 	columns, online, started := p.columns(), 0, 0
 	for _, c := range columns {
 		if c.Online {
@@ -59,32 +58,20 @@ func (p picture) counts(guests int) string {
 		}
 	}
 	return fmt.Sprintf("%d of %s online, %d of %s started, %s running.",
-		online, count(len(columns), "node"), started, count(len(p.Status.Services), "service"), count(guests, "guest"))
+		online, count(len(columns), "node"), started, count(len(p.Status.Services), "service"), count(p.runningGuests(), "guest"))
 }
 
-// countGuests counts the running guests of all members, managed or not, and those that would not survive the failure
-// of a node.
-func (p picture) countGuests() (running, unprotected int) {
-	var report cluster.Protection
-	if p.Protection != nil {
-		report = *p.Protection
-	}
-	endangered := report.Unprotected()
-	protected, unprotected := 0, len(p.Status.RunningUnmanaged())
+// runningGuests counts the running guests of all members, managed or not.
+func (p picture) runningGuests() int {
+	n := len(p.Status.RunningUnmanaged())
 	for _, s := range p.Status.Services {
-		_, hasRisk := slices.BinarySearch(endangered, s.Name)
 		booting := s.State == cluster.Starting && p.migration(s.Name) == nil
-		switch guests := len(s.Domains()); {
-		case s.Owner == 0 && slices.Contains(report.RunningDisabled, s.Name):
-			unprotected += guests
-		case s.Owner == 0 || booting:
-		case hasRisk || s.NoFailoverTarget || s.Flags&cluster.Frozen != 0 || slices.Contains(report.Pinned, s.Name):
-			unprotected += guests
-		default:
-			protected += guests
+		startedManually := p.Protection != nil && slices.Contains(p.Protection.RunningDisabled, s.Name)
+		if s.Owner != 0 && !booting || startedManually {
+			n += len(s.Domains())
 		}
 	}
-	return protected + unprotected, unprotected
+	return n
 }
 
 // unlisted returns the members that have not reported their guests.
