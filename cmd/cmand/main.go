@@ -1,3 +1,5 @@
+//go:build cgo
+
 // Cmand is the cluster daemon. It provides membership, quorum, configuration, fencing and the
 // resource manager, which RHCS split between cman, ccsd, fenced and rgmanager.
 //

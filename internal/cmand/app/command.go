@@ -19,6 +19,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/cmand/simulate"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/corosync"
@@ -48,7 +49,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			&cli.StringFlag{Name: "log-dir", Usage: "write rgmanager.log and fenced.log in `DIR`", Value: "/var/log/cluster", Destination: &p.logDir},
 			&cli.StringFlag{Name: "watchdog", Usage: "reset a hung node with the watchdog device `FILE`; empty disables it", Value: "/dev/watchdog", Destination: &p.watchdog},
 		},
-		Commands: []*cli.Command{reloadCommand(&p, stdout), simulateCommand(stdout, stderr), doctorCommand(&p, stdout), recordCommand(&p, stdout), arbiterSetupCommand(&p, stdout),
+		Commands: []*cli.Command{reloadCommand(&p, stdout), simulate.Command(stdout, stderr, misused), doctorCommand(&p, stdout), recordCommand(&p, stdout), arbiterSetupCommand(&p, stdout),
 			reportCommand(&p, stdout, stderr), storageCommand(&p, stdout), watchdogCommand(stderr), standInCommand(&p, stderr), qdiskdCommand(&p, stdout, stderr), probeCommand(&p, stdout), relayCommand(stdout),
 			hooksCommand(&p), guardCommand(&p, stdout), listenCommand(&p, stdout), routesCommand(stdout)},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
@@ -91,6 +92,8 @@ func Run(args []string, stdout, stderr io.Writer) int {
 
 // usageError is a mistake in the command line.
 type usageError struct{ error }
+
+func misused(err error) error { return usageError{err} }
 
 // configError is a mistake in cluster.conf or in the corosync authentication key.
 type configError struct{ error }

@@ -1,4 +1,5 @@
-package app
+// Package simulate implements `cmand simulate`. Unlike the rest of cmand, it needs no C library.
+package simulate
 
 import (
 	"bufio"
@@ -41,7 +42,8 @@ type simulation struct {
 	last cluster.Status // status that was shown last
 }
 
-func simulateCommand(out, errs io.Writer) *cli.Command {
+// Command returns the subcommand. `misused` marks an error as a mistake in the command line.
+func Command(out, errs io.Writer, misused func(error) error) *cli.Command {
 	s := simulation{in: os.Stdin, out: out, errs: errs}
 	return &cli.Command{
 		Name: "simulate", Usage: "show what the cluster would do", HideHelpCommand: true,
@@ -55,14 +57,14 @@ func simulateCommand(out, errs io.Writer) *cli.Command {
 			&cli.BoolFlag{Name: "sizes", Usage: "take the sizes of nodes and VMs from the running cluster", Destination: &s.sizes},
 			&cli.StringFlag{Name: "load", Usage: "print the migrations with which balancing answers the CPU load in the JSON file `TRACE`"},
 		},
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return misused(err) },
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usageError{fmt.Errorf("unexpected argument %q", c.Args().First())}
+				return misused(fmt.Errorf("unexpected argument %q", c.Args().First()))
 			}
 			if c.IsSet("load") {
 				if len(c.LocalFlagNames()) > 1 {
-					return usageError{errors.New("--load takes its cluster from the trace, and cannot be combined with other options")}
+					return misused(errors.New("--load takes its cluster from the trace, and cannot be combined with other options"))
 				}
 				return replayLoad(c.String("load"), out, errs)
 			}
