@@ -1,4 +1,4 @@
-// Command demo runs the example cluster on two hosts of the lab: it prints each
+// Command demo sets up a cluster on two hosts of the lab: it prints each
 // command as an administrator types it, what it really answered, and how long
 // things took. `make demo` runs it, as root.
 //
@@ -13,6 +13,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,15 +23,25 @@ import (
 )
 
 func main() {
-	keep := flag.Bool("keep", false, "finish with a shell on host1; the hosts are removed when it exits")
+	keep := flag.Bool("keep", false, "finish with luci and a shell on host1; the hosts are removed when the shell exits")
 	bin := flag.String("bin", "bin", "`directory` of the built commands")
-	lab.Main(func(ctx context.Context) error { return play(ctx, os.Stdout, *bin, *keep) })
+	flag.Parse()
+	var luci net.Listener
+	if *keep {
+		var err error
+		if luci, err = lab.ListenOutside(luciPort); err != nil {
+			fmt.Fprintln(os.Stderr, "demo:", err)
+			os.Exit(1)
+		}
+	}
+	lab.Main(func(ctx context.Context) error { return play(ctx, os.Stdout, *bin, luci) })
 }
 
-// play makes the hosts, tells the story and takes the hosts apart again.
-func play(ctx context.Context, out io.Writer, bin string, keep bool) (err error) {
+// play makes the hosts, tells the story and takes the hosts apart again. With a listener for luci, it keeps them until
+// the user has left a shell.
+func play(ctx context.Context, out io.Writer, bin string, luci net.Listener) (err error) {
 	var programs []string
-	for _, p := range []string{"clustat", "clusvcadm", "ccs", "ccs_tool", "cman_tool", "fence_tool", "fence_ack_manual", "rg_test", "cmand"} {
+	for _, p := range []string{"clustat", "clusvcadm", "ccs", "ccs_tool", "cman_tool", "fence_tool", "fence_ack_manual", "rg_test", "cmand", "luci"} {
 		programs = append(programs, filepath.Join(bin, p))
 	}
 	l, err := lab.New(ctx, 2, programs...)
@@ -39,12 +50,16 @@ func play(ctx context.Context, out io.Writer, bin string, keep bool) (err error)
 	}
 	defer func() { err = l.End(err) }()
 	s := &story{terminal: terminal{ctx: ctx, out: out}, lab: l, host1: l.Host("host1"), host2: l.Host("host2")}
-	err = s.run()
-	if keep && ctx.Err() == nil {
+	s.run()
+	if luci != nil && ctx.Err() == nil {
+		defer luci.Close()
+		if s.offerLuci(luci); s.err != nil {
+			fmt.Fprintf(out, "\nThe demo has failed: %v\n", s.err)
+		}
 		fmt.Fprintf(out, "\nThis is a shell on host1. Use `ssh host2` to reach the other host. Exit to remove both.\n")
-		err = errors.Join(err, s.host1.Shell(ctx))
+		return errors.Join(s.err, s.host1.Shell(ctx))
 	}
-	return err
+	return s.err
 }
 
 // terminal prints commands and their answers. The first failure sticks, and
@@ -71,16 +86,26 @@ func (t *terminal) took(format string, args ...any) {
 // do runs a command that must succeed and returns what it printed, and how long
 // it took.
 func (t *terminal) do(h *lab.Host, argv ...string) (string, time.Duration) {
+	return t.doAs(h, strings.Join(argv, " "), argv...)
+}
+
+// clustat runs that command on a terminal, where it also shows the alarms.
+func (t *terminal) clustat(h *lab.Host) {
+	t.doAs(h, "clustat", "script", "--quiet", "--return", "--command", "clustat", "/dev/null")
+}
+
+// doAs is do with the command line that is shown.
+func (t *terminal) doAs(h *lab.Host, shown string, argv ...string) (string, time.Duration) {
 	if t.err != nil {
 		return "", 0
 	}
-	fmt.Fprintf(t.out, "%s# %s\n", h.Name, strings.Join(argv, " "))
+	fmt.Fprintf(t.out, "%s# %s\n", h.Name, shown)
 	ctx, cancel := context.WithTimeout(t.ctx, 2*time.Minute)
 	defer cancel()
 	began := time.Now()
 	out, err := h.Run(ctx, argv...)
 	took := time.Since(began)
-	fmt.Fprint(t.out, out.Stdout, out.Stderr)
+	fmt.Fprint(t.out, strings.ReplaceAll(out.Stdout, "\r\n", "\n"), out.Stderr)
 	if err == nil {
 		err = out.Err()
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -16,15 +17,17 @@ type story struct {
 	terminal
 	lab          *lab.Lab
 	host1, host2 *lab.Host
-	version      int
 }
 
-// run runs the example cluster from the first boot to a host's death.
-func (s *story) run() error {
-	for _, part := range []func(){s.boot, s.join, s.startVMs, s.addWitness, s.migrate, s.compare, s.die} {
-		part()
+var guests = []lab.Guest{{Name: "vm1", Memory: 384, Ballast: 192, Unit: 1}, {Name: "vm2", Unit: 2}}
+
+// run goes from the first boot to a host's death and return.
+func (s *story) run() {
+	for _, part := range []func(){s.boot, s.setUp, s.startVMs, s.migrate, s.compare, s.pullCable, s.die} {
+		if s.err == nil {
+			part()
+		}
 	}
-	return s.err
 }
 
 // check keeps the first error of the lab itself.
@@ -35,76 +38,61 @@ func (s *story) check(err error) {
 }
 
 func (s *story) boot() {
-	s.narrate("Power on the two hosts of the example cluster")
+	s.narrate("Power on two hosts, each with a BMC and a watchdog device")
 	for _, h := range s.lab.Hosts {
 		h.AddWatchdog(timing.DeviceTimeout)
+		s.check(h.AddSystemctl())
 	}
 	began := time.Now()
 	s.check(s.lab.PowerOn(s.ctx))
 	s.took("both hosts booted in %s", round(time.Since(began)))
 }
 
-// join writes the first cluster.conf and starts the cluster on both hosts.
-func (s *story) join() {
-	if s.err != nil {
-		return
-	}
-	s.narrate("Copy a cluster.conf without services to host2 and start cmand on both hosts")
-	s.version = 1
-	s.check(s.host1.WriteFile(confFile, lab.Article{Version: s.version}.Text(s.lab.Hosts), 0o640))
-	s.do(s.host1, "ssh", "host2.example.com", "mkdir", "-p", "/etc/cluster")
-	s.do(s.host1, "scp", "-q", confFile, "host2.example.com:"+confFile)
+func (s *story) setUp() {
+	s.narrate("Set up the cluster; its witness becomes a file on the shared storage")
+	s.check(s.host1.WriteFile("/root/bmc-password", lab.PowerPassword+"\n", 0o600))
+	command := []string{"ccs", "--setup", "examplecluster", "--bmc-user", lab.PowerUser, "--password-file", "/root/bmc-password"}
 	for _, h := range s.lab.Hosts {
-		if s.err == nil {
-			s.check(h.Enable(true))
-			fmt.Fprintf(s.out, "%s# cmand &\n", h.Name)
-			s.check(h.Start(s.ctx, "cmand"))
-		}
+		command = append(command, h.ClusterName()+"="+h.PowerAddress())
 	}
-	took := s.await("both hosts are members", 60*time.Second, func() bool {
-		return s.prints(s.host1, []string{"clustat", "-Q"}) &&
-			s.prints(s.host1, []string{"clustat", "-m", s.host2.ClusterName()}, "Online") &&
-			s.prints(s.host2, []string{"clustat", "-m", s.host1.ClusterName()}, "Online")
-	})
-	s.do(s.host1, "clustat")
-	s.took("the cluster formed in %s", round(took))
+	_, took := s.do(s.host1, command...)
+	s.took("the set-up took %s", round(took))
 }
 
-func (s *story) update() {
-	if s.err != nil {
-		return
-	}
-	s.version++
-	s.check(s.host1.WriteFile(confFile, lab.Article{Version: s.version, Services: true}.Text(s.lab.Hosts), 0o640))
-	s.do(s.host1, "ccs_tool", "update", confFile)
-}
-
-// startVMs defines both on host1 and starts each where it belongs.
+// startVMs defines both on host1, and adds each in another way.
 func (s *story) startVMs() {
 	s.narrate("Define two VMs in libvirt, on host1 only")
-	for _, g := range []lab.Guest{{Name: "vm1", Memory: 384, Ballast: 192, Unit: 1}, {Name: "vm2", Unit: 2}} {
-		if s.err == nil {
-			s.check(s.host1.WriteFile("/root/"+g.Name+".xml", g.XML(), 0o644))
-			s.do(s.host1, "virsh", "-q", "define", "/root/"+g.Name+".xml")
-		}
+	for _, g := range guests {
+		s.check(s.host1.WriteFile("/root/"+g.Name+".xml", g.XML(), 0o644))
+		s.do(s.host1, "virsh", "-q", "define", "/root/"+g.Name+".xml")
 	}
 
-	s.narrate("Add the VMs to cluster.conf, increase config_version and activate the file")
-	s.update()
-	s.await("host2 knows the services", 20*time.Second, func() bool { return s.prints(s.host2, []string{"clustat"}, "vm:vm2") })
-
-	s.narrate("Start one VM on each host")
+	s.narrate("Add vm1 as in RHCS: edit cluster.conf, increase config_version, activate the file and enable the VM")
+	const edit = `s|<rm \(.*\)/>|<rm \1><vm name="vm1" autostart="0"/></rm>|; s|config_version="1"|config_version="2"|`
+	s.doAs(s.host1, "sed -i '"+edit+"' "+confFile, "sed", "-i", edit, confFile)
+	s.do(s.host1, "ccs_tool", "update", confFile)
 	s.do(s.host1, "clusvcadm", "-e", "vm:vm1", "-m", s.host1.ClusterName())
-	s.do(s.host1, "clusvcadm", "-e", "vm:vm2", "-m", s.host2.ClusterName())
-	s.do(s.host1, "clustat")
+
+	s.narrate("Add vm2 with one command; the cluster starts it on the idle host")
+	s.do(s.host1, "ccs", "--addvm", "vm2", "--activate")
+	s.awaitStarted("vm2", s.host2)
 	s.awaitCounter(s.host1, "vm1")
 	s.awaitCounter(s.host2, "vm2")
+	s.clustat(s.host1)
 }
 
-// addWitness converts the RHCS configuration to the one that ccs --setup writes for a pair.
-func (s *story) addWitness() {
-	s.narrate("Replace two_node with a witness on the shared storage, while the VMs keep running")
-	s.do(s.host1, "ccs", "--setwitness")
+// awaitStarted waits until host1 shows a VM as started on a host.
+func (s *story) awaitStarted(guest string, on *lab.Host) {
+	s.await(guest+" is started on "+on.Name, 90*time.Second, func() bool {
+		return s.prints(s.host1, []string{"clustat", "-s", "vm:" + guest}, on.ClusterName(), "started")
+	})
+}
+
+// awaitHealth waits until no host has an alarm, and returns how long that took.
+func (s *story) awaitHealth() time.Duration {
+	return s.await("clustat --check succeeds on both hosts", 2*time.Minute, func() bool {
+		return s.prints(s.host1, []string{"clustat", "--check"}) && s.prints(s.host2, []string{"clustat", "--check"})
+	})
 }
 
 // awaitCounter waits until the guest counts on from where it is on that host.
@@ -155,13 +143,16 @@ func (s *story) measured(way string, to *lab.Host, move func() time.Duration) {
 	if s.err != nil {
 		return
 	}
-	var pause time.Duration
+	mib := s.moved(to)
+	s.took("%s: %s in total, guest downtime at most %s, %.0f MiB at %.0f MiB/s", way, round(took), round(longestPause(seen)),
+		mib, mib/took.Seconds())
+}
+
+func longestPause(seen []lab.Seen) (pause time.Duration) {
 	for i := range len(seen) - 1 {
 		pause = max(pause, seen[i+1].At.Sub(seen[i].At))
 	}
-	mib := s.moved(to)
-	s.took("%s: %s in total, guest downtime at most %s, %.0f MiB at %.0f MiB/s", way, round(took), round(pause),
-		mib, mib/took.Seconds())
+	return pause
 }
 
 // moved is how much memory the migration of vm1 to a host has carried, MiB: as
@@ -195,37 +186,65 @@ var (
 	cmandCount   = regexp.MustCompile(`msg=migrated service=vm:vm1 .*memory="(\d+) MiB"`)
 )
 
-// die cuts host2's power under both machines.
-func (s *story) die() {
-	if s.err != nil {
-		return
+// pullCable takes host2 off the cluster network. Its guests must keep running there.
+func (s *story) pullCable() {
+	const out = 10 * time.Second
+	s.narrate("Pull the cluster cable of host2 for %s, while it runs both VMs", out)
+	var watches []*lab.Watch
+	for _, g := range guests {
+		w := s.lab.Watch(g.Name)
+		watches = append(watches, w)
+		s.await(g.Name+" writes to its console", time.Minute, func() bool { return w.Last().Host != "" })
 	}
+	pulled := time.Now()
+	s.check(s.host2.Cut(s.ctx, lab.Cluster))
+	s.await("host1 has lost host2", time.Minute, func() bool { return s.prints(s.host1, []string{"clustat"}, "Offline") })
+	s.await("the time has passed", 2*out, func() bool { return time.Since(pulled) > out-time.Second })
+	s.clustat(s.host1)
+	s.await("the time has passed", 2*out, func() bool { return time.Since(pulled) > out })
+	s.narrate("Plug the cable in again")
+	s.check(s.host2.Mend(s.ctx, lab.Cluster))
+	took := s.awaitHealth()
+	whole := time.Now()
+	s.clustat(s.host1)
+	var pause time.Duration
+	for i, w := range watches {
+		s.await(guests[i].Name+" still writes to its console", time.Minute, func() bool { return w.Last().At.After(whole) })
+		seen, err := w.Stop()
+		s.check(err)
+		if slices.ContainsFunc(seen, func(t lab.Seen) bool { return t.Boot != seen[0].Boot || t.Host != s.host2.Name }) {
+			s.check(fmt.Errorf("%s did not keep running on host2", guests[i].Name))
+		}
+		pause = max(pause, longestPause(seen))
+	}
+	s.took("host2 was back after %s; neither guest restarted or moved, and none was silent for more than %s", round(took), round(pause))
+}
+
+// die cuts host2's power under both VMs.
+func (s *story) die() {
 	s.narrate("Cut the power to host2 while it runs both VMs")
 	cut := time.Now()
 	s.check(s.host2.PowerOff())
 	started := s.await("both VMs are started on host1", 90*time.Second, func() bool {
 		return s.startedSince(cut, "vm1") && s.startedSince(cut, "vm2")
 	})
-	s.await("clustat shows vm1 started", 60*time.Second, func() bool {
-		return s.prints(s.host1, []string{"clustat", "-s", "vm:vm1"}, s.host1.ClusterName(), "started")
-	})
-	s.do(s.host1, "clustat")
+	s.awaitStarted("vm1", s.host1)
+	s.awaitStarted("vm2", s.host1)
+	s.clustat(s.host1)
 	if asked, off, found := s.fenced(cut); found && s.err == nil {
 		s.took("fencing began after %s, power-off was confirmed after %s, both VMs restarted after %s",
 			round(asked), round(off), round(started))
 	}
 	s.awaitCounter(s.host1, "vm1")
 
-	s.narrate("The fence agent powers host2 on again; host2 rejoins and vm2 fails back")
-	s.await("vm2 runs on host2", 90*time.Second, func() bool {
-		return s.prints(s.host1, []string{"clustat", "-s", "vm:vm2"}, s.host2.ClusterName(), "started")
-	})
-	s.do(s.host1, "clustat")
+	s.narrate("The fence agent powers host2 on again, and it rejoins")
+	s.awaitCounter(s.host1, "vm2")
+	s.awaitHealth()
+	s.clustat(s.host1)
 	s.took("the cluster fully recovered %s after the power cut", round(time.Since(cut)))
 }
 
-// startedSince reports whether host1 started the guest after that time; vm2 may
-// be on its way home again already.
+// startedSince reports whether host1 started the guest after that time.
 func (s *story) startedSince(since time.Time, guest string) bool {
 	at, err := s.host1.Started(guest)
 	s.check(err)
