@@ -1,6 +1,6 @@
 # The release in development. CONTRIBUTING.md describes how to release it.
 RELEASE  := 0.8.0
-COMMIT   := $(shell contrib/packages/version.sh commit)
+COMMIT   := $(shell contrib/packages/version.sh commit 2>/dev/null)
 VERSION  := $(RELEASE) ($(COMMIT))
 # The build tag omits urfave/cli's Markdown renderer, which slows every command's startup.
 TAGS     := -tags urfave_cli_no_docs
@@ -29,6 +29,15 @@ else ifneq ($(CROSS),)
 $(error cannot cross-build for ARCH=$(ARCH); use ARCH=arm64)
 endif
 
+# The goals that build stop here if they could not finish. The others, such as deps, also work in another user's clone.
+GOALS := $(or $(MAKECMDGOALS),all)
+ifneq ($(filter all build clients daemons install packages deb rpm demo test test-slow test-long test-search token-hold bench%,$(GOALS)),)
+OBSTACLE := $(shell contrib/packages/obstacle.sh bin $(if $(filter packages deb rpm,$(GOALS)),dist))
+$(if $(OBSTACLE),$(error $(OBSTACLE)))
+endif
+# What root writes goes to the owner of the clone, who could otherwise not build again.
+HAND_BACK = [ -O . ] || chown -fhR --reference=. $(1) || true
+
 # All packages but the lab.
 UNITS = $(shell go list ./... | grep -v /internal/testing/lab)
 
@@ -54,12 +63,13 @@ deps deps-build deps-demo deps-packages deps-bench deps-images deps-long:
 .PHONY: clients daemons
 build: clients daemons ## write the programs and their licence notices to bin/
 	contrib/packages/notices.sh $(TAGS) -buildvcs=false ./cmd/... >$(BIN)/THIRD-PARTY
+	@$(call HAND_BACK,bin)
 clients:
 	CGO_ENABLED=0 go build $(BUILD) -o $(BIN)/ $(CLIENTS:%=./cmd/%)
 daemons:
 	CGO_ENABLED=1 go build $(BUILD) -o $(BIN)/ $(DAEMONS:%=./cmd/%)
 
-demo: deps-demo ## run two nodes through migration and failover; KEEP=1 ends in a shell on host1
+demo: deps-demo ## run two nodes through set-up, migration and failover, as root; KEEP=1 ends with luci and a shell
 	@echo 'Building Fangnetz'
 	@$(MAKE) -s build
 	@go run ./internal/testing/lab/demo $(if $(KEEP),-keep)
@@ -241,7 +251,7 @@ endif
 # The packages are reproducible. Between releases, their version includes the commit's time and hash.
 PACKAGED = $(shell contrib/packages/version.sh package $(RELEASE))
 .PHONY: deb rpm
-deb rpm: export SOURCE_DATE_EPOCH := $(shell contrib/packages/version.sh time)
+deb rpm: export SOURCE_DATE_EPOCH := $(shell contrib/packages/version.sh time 2>/dev/null)
 packages: $(if $(shell command -v dpkg-deb),deb) rpm ## build an .rpm in dist/, and on Debian a .deb; ARCH=arm64 cross-builds
 deb: build ## build only the .deb
 	rm -rf $(DIST)/deb $(DIST)/*.deb
@@ -251,12 +261,14 @@ deb: build ## build only the .deb
 	cd $(DIST)/deb && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles && find usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums
 	dpkg-deb -Zzstd -z3 --root-owner-group --build $(DIST)/deb $(DIST)
 	rm -rf $(DIST)/deb
+	@$(call HAND_BACK,dist)
 rpm: build ## build only the .rpm
 	rm -rf $(DIST)/rpm $(DIST)/*.rpm
 	rpmbuild --quiet -bb --build-in-place $(if $(CROSS),--target aarch64) --define 'released $(PACKAGED)' --define 'programs $(BIN)' \
 		--define '_topdir $(CURDIR)/$(DIST)/rpm' --define '_rpmdir $(CURDIR)/$(DIST)' \
 		--define '_build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' contrib/packages/rpm/fangnetz.spec
 	rm -rf $(DIST)/rpm
+	@$(call HAND_BACK,dist)
 
 clean: ## remove the builds and the progress of test-long
 	rm -rf bin dist .test-long
