@@ -265,7 +265,7 @@ deb: build ## build only the .deb
 rpm: build ## build only the .rpm
 	rm -rf $(DIST)/rpm $(DIST)/*.rpm
 	rpmbuild --quiet -bb --build-in-place $(if $(CROSS),--target aarch64) --define 'released $(PACKAGED)' --define 'programs $(BIN)' \
-		--define '_topdir $(CURDIR)/$(DIST)/rpm' --define '_rpmdir $(CURDIR)/$(DIST)' \
+		--define '_topdir $(CURDIR)/$(DIST)/rpm' --define '_rpmdir $(CURDIR)/$(DIST)' --define '_dbpath $(CURDIR)/$(DIST)/rpm/db' \
 		--define '_build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' contrib/packages/rpm/fangnetz.spec
 	rm -rf $(DIST)/rpm
 	@$(call HAND_BACK,dist)
