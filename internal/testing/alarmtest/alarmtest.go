@@ -159,4 +159,6 @@ func (c cmand) Membership(context.Context) (cluster.VoteTable, error) {
 
 func (c cmand) Counters(context.Context) (cluster.Counters, error) { return cluster.Counters{}, nil }
 
+func (c cmand) History(context.Context, string) ([]cluster.Entry, error) { return nil, nil }
+
 func (c cmand) ConfigHistory(context.Context) ([]wire.ConfigEntry, error) { return nil, nil }
