@@ -140,7 +140,7 @@ func (g *startGuard) noteDisks(ctx context.Context, service string, r vmrecord.R
 		note("replace-disk", cluster.Warning, d.Difference())
 	}
 	for _, image := range r.Ejected {
-		note("eject", cluster.Warning, "the CD drive is empty, because no node can supply "+image)
+		note("eject", cluster.Warning, "the CD drive is empty, because no node that can start the VM has "+image)
 	}
 	for _, d := range r.Disks {
 		if d.Sliced != "" {

@@ -15,11 +15,12 @@ func (m *Manager) WithPortless(id cluster.NodeID, h cluster.NodeHealth) cluster.
 	portless := h.Portless
 	h.Portless = nil
 	for _, p := range portless {
-		isolated := !m.anyNode(func(n *node) bool { return n.wires(p.Need.Name) }) && m.reportedPortless(id, p.Need.Name) == nil
-		if isolated {
-			continue // the usual case needs no look at each VM
+		link := p.Need.Name
+		if !m.anyNode(func(n *node) bool { return n.wires(link) || n.reportedPortless(link) != nil }) {
+			continue // a bridge that was always isolated needs no look at each VM
 		}
-		p.Services = filter(p.Services, func(name string) bool { return m.expectsUplink(name, id, p.Need.Name) })
+		unwired := slices.Contains(h.Unwired, link)
+		p.Services = filter(p.Services, func(name string) bool { return m.expectsUplink(name, id, link, unwired) })
 		if len(p.Services) > 0 {
 			h.Problems = append(slices.Clip(h.Problems), p)
 		}
@@ -27,29 +28,43 @@ func (m *Manager) WithPortless(id cluster.NodeID, h cluster.NodeHealth) cluster.
 	return h
 }
 
-// expectsUplink reports whether a link of a VM has an uplink on another node that may run the VM. An earlier result
-// stands while such a node is absent.
-func (m *Manager) expectsUplink(name string, id cluster.NodeID, link string) bool {
+// expectsUplink reports whether a link of a VM should have an uplink on node id. `unwired` is set if it had one there.
+//
+// Another node's uplink shows that. The finding outlasts that uplink if its node is absent or has rebooted, because
+// one upgrade can take the port from each host in turn. It ends when all nodes are present and lack the port, and one
+// has lost it while running, as when an administrator isolates the bridge.
+func (m *Manager) expectsUplink(name string, id cluster.NodeID, link string, unwired bool) bool {
 	s := m.Services[name]
 	if s == nil || m.protocol < featurePortless {
 		return false
 	}
-	reported := m.reportedPortless(id, link)
-	stands := reported != nil && reported.Affects(name)
-	return slices.ContainsFunc(m.allowedNodes(s).Without(id), func(other cluster.NodeID) bool {
-		return m.node(other).wires(link) || stands && !m.node(other).hasReported()
-	})
+	expected, isolated, absent := false, unwired, false
+	for _, other := range m.allowedNodes(s) {
+		n := m.node(other)
+		if p := n.reportedPortless(link); p != nil && p.Affects(name) {
+			expected = true
+		}
+		if other == id {
+			continue
+		}
+		if n.wires(link) {
+			return true
+		}
+		isolated = isolated || slices.Contains(n.Health.Unwired, link)
+		absent = absent || !n.hasReported()
+	}
+	return expected && (absent || !isolated)
 }
 
 func (n *node) wires(link string) bool { return slices.Contains(n.Health.Wired, link) }
 
 // reportedPortless returns the problem with which a node has reported that a link lacks its uplink, or nil.
-func (m *Manager) reportedPortless(id cluster.NodeID, link string) *cluster.Problem {
-	want := cluster.PortlessProblem(link)
-	for _, p := range m.node(id).Health.Problems {
-		if p.Need == want.Need && p.Text == want.Text {
-			return &p
-		}
+func (n *node) reportedPortless(link string) *cluster.Problem {
+	i := slices.IndexFunc(n.Health.Problems, func(p cluster.Problem) bool {
+		return isLostUplink(&p) && p.Need.Name == link && p.Text == cluster.PortlessProblem(link).Text
+	})
+	if i < 0 {
+		return nil
 	}
-	return nil
+	return &n.Health.Problems[i]
 }

@@ -52,7 +52,12 @@ func TestPortlessBridge(t *testing.T) {
 	m.Step(HealthChanged{Node: 3, Health: cluster.NodeHealth{Wired: []string{"br0"}}})
 	want("node 3 has the uplink", 2)
 	m.Step(HealthChanged{Node: 3})
-	want("the last uplink is removed", 0)
+	want("node 3 has returned without it", 2)
+	if got := m.WithPortless(3, cluster.NodeHealth{Portless: []cluster.Problem{cluster.PortlessProblem("br0", "vm:a")}}); len(got.Problems) != 1 {
+		t.Errorf("node 3 reports %+v; want the problem too", got)
+	}
+	m.Step(HealthChanged{Node: 3, Health: cluster.NodeHealth{Unwired: []string{"br0"}}})
+	want("an administrator has removed the last uplink", 0)
 }
 
 func TestLastNodeMayEject(t *testing.T) {

@@ -120,7 +120,7 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 // from an XML file is edited there.
 func (m *Manager) editors(s *service) cluster.NodeIDs {
 	holder := m.holder(s.name)
-	if s.conf.VM == nil || s.conf.VM.XMLFile+s.conf.VM.Path != "" || holder == 0 || !m.node(holder).down() {
+	if !s.definedInLibvirt() || holder == 0 || !m.node(holder).down() {
 		return nil
 	}
 	down := s.Backoff.Reported || len(s.MayRun) == 0 && (s.State == cluster.Stopped || s.State == cluster.Disabled)
@@ -134,9 +134,17 @@ func (m *Manager) editors(s *service) cluster.NodeIDs {
 	})
 }
 
+func (s *service) definedInLibvirt() bool {
+	return s.conf.VM != nil && s.conf.VM.XMLFile == "" && s.conf.VM.Path == ""
+}
+
 // editNotice tells where a VM that cannot start can be edited, or returns "".
 func (m *Manager) editNotice(s *service) string {
-	editors := m.editors(s)
+	editors, holder := m.editors(s), m.holder(s.name)
+	// The status shows the last owner, which is the node of the last attempt.
+	if s.definedInLibvirt() && holder != s.LastOwner && m.node(holder).hasReported() {
+		editors = cluster.NodeIDs{holder}
+	}
 	if cannotStart := s.Backoff.Reported || len(s.AwaitsCapacity) > 0; !cannotStart || len(editors) == 0 {
 		return ""
 	}

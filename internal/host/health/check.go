@@ -203,7 +203,7 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 			m.assignNeeds()
 		}
 		if err == nil && number > m.wiring.check {
-			m.wiring = wiring{number, report.Wired, report.Portless}
+			m.wiring.take(number, report)
 		}
 	})
 	return report, err

@@ -17,6 +17,12 @@ const layoutInterval = 3 * time.Second
 type wiring struct {
 	check           uint64
 	wired, portless []string
+	everWired       []string // the links that any check has found wired
+}
+
+func (w *wiring) take(check uint64, report readiness.Report) {
+	w.check, w.wired, w.portless = check, report.Wired, report.Portless
+	w.everWired = slices.Compact(slices.Sorted(slices.Values(slices.Concat(w.everWired, w.wired))))
 }
 
 // watchLinks checks the VMs that have a network after the links of the node have changed, until ctx is canceled. It
@@ -51,9 +57,13 @@ func (m *Monitor) addWiring(report *cluster.NodeHealth) {
 			report.Wired = append(report.Wired, id.Name)
 		case slices.Contains(m.wiring.portless, id.Name):
 			report.Portless = append(report.Portless, cluster.PortlessProblem(id.Name, vms...))
+			if slices.Contains(m.wiring.everWired, id.Name) {
+				report.Unwired = append(report.Unwired, id.Name)
+			}
 		}
 	}
 	slices.Sort(report.Wired)
+	slices.Sort(report.Unwired)
 	slices.SortFunc(report.Portless, func(a, b cluster.Problem) int { return cmp.Compare(a.Need.Name, b.Need.Name) })
 }
 

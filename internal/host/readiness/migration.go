@@ -65,9 +65,12 @@ func MigrationProblem(service string, source, target Report) string {
 var UncheckedDisks = Problem{Need: cluster.Need{Kind: cluster.NeedCurrentDisk}, Severity: cluster.Blocker, Check: diskCheck,
 	Text: "the node has not been able to check the VM's disks yet"}
 
-func (n Node) hasHooks() bool {
+func (n Node) hasHooks() bool { return len(n.hooks()) > 0 }
+
+// hooks returns libvirt's hook scripts for QEMU, without the start guard.
+func (n Node) hooks() []string {
 	script, _ := filepath.Glob(n.Root + "/etc/libvirt/hooks/qemu")
 	scripts, _ := filepath.Glob(n.Root + "/etc/libvirt/hooks/qemu.d/*")
 	suppliesNothing := func(path string) bool { return path == n.Root+startguard.HookFile }
-	return len(script)+len(slices.DeleteFunc(scripts, suppliesNothing)) > 0
+	return append(script, slices.DeleteFunc(scripts, suppliesNothing)...)
 }

@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -67,12 +68,14 @@ func TestGuestInterfaces(t *testing.T) {
 }
 
 func TestHookMayAddThePort(t *testing.T) {
-	root := hostFiles(t)
-	writeFiles(t, root, map[string]string{"/etc/libvirt/hooks/qemu": ""})
-	node, req := fakeNode(root, &fakeLibvirt{}, "")
-	node.Links = func() (netlink.Links, error) { return hostLinks, nil }
-	if got := Check(t.Context(), node, req).Portless; len(got) > 0 {
-		t.Errorf("these links count as portless: %v", got)
+	for script, want := range map[string]int{"ip link set eno1.5 master stp": 0, "drbdadm primary $1": 2} {
+		root := hostFiles(t)
+		writeFiles(t, root, map[string]string{"/etc/libvirt/hooks/qemu": script})
+		node, req := fakeNode(root, &fakeLibvirt{}, "")
+		node.Links = func() (netlink.Links, error) { return hostLinks, nil }
+		if got := Check(t.Context(), node, req).Portless; len(got) != want {
+			t.Errorf("with the hook %q, the portless links are %v; want %d", script, got, want)
+		}
 	}
 }
 
@@ -94,6 +97,9 @@ func TestMissingCDImage(t *testing.T) {
 	const mountTable = "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:50 / /isos rw - nfs4 nas:/isos rw\n3 1 0:51 / /auto rw - autofs systemd-1 rw\n"
 	root := hostFiles(t)
 	writeFiles(t, root, map[string]string{"/proc/self/mountinfo": mountTable, "/etc/fstab": "nas:/late /late nfs defaults\n", "/isos/other": "", "/disk": ""})
+	if err := os.Symlink("/late/isos", root+"/link"); err != nil {
+		t.Fatal(err)
+	}
 	for name, c := range map[string]struct {
 		image, policy, recorded string
 		live                    bool
@@ -102,6 +108,7 @@ func TestMissingCDImage(t *testing.T) {
 		"deleted on a share":        {image: "/isos/a", recorded: "/isos", want: cluster.NeedMedium},
 		"only on another node":      {image: "/root/a", want: cluster.NeedMedium},
 		"late, and in fstab":        {image: "/late/a", want: cluster.NeedCD},
+		"late, behind a link":       {image: "/link/a", want: cluster.NeedCD},
 		"late, and in the record":   {image: "/script/a", recorded: "/script", want: cluster.NeedCD},
 		"late, behind an automount": {image: "/auto/a", want: cluster.NeedCD},
 		"required":                  {image: "/isos/a", policy: "requisite", want: cluster.NeedCD},

@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"fangnetz/internal/model/cluster"
@@ -17,15 +18,19 @@ func (n Node) readLinks() (netlink.Links, error) {
 	return netlink.Read()
 }
 
-// noteWiring reports which links have an uplink. A libvirt hook may add the port when a guest starts, so a node with
-// hooks has no link that is known to lack one.
+// addsPort matches the commands with which a script adds a port to a bridge.
+var addsPort = regexp.MustCompile(`\b(master|addif|ifup|nmcli)\b`)
+
+// noteWiring reports which links have an uplink. No link is known to lack one if a libvirt hook may add the port when a
+// guest starts.
 func (r *round) noteWiring() {
 	all, _ := r.links() // the check of each VM reports the error
+	hooked := slices.ContainsFunc(r.hooks(), func(file string) bool { return addsPort.MatchString(attribute(file)) })
 	for _, l := range all {
 		switch wiring := all.Wiring(l); {
 		case wiring == netlink.Wired:
 			r.report.Wired = append(append(r.report.Wired, l.Name), l.AltNames...)
-		case wiring == netlink.Portless && !r.report.Hooks:
+		case wiring == netlink.Portless && !hooked:
 			r.report.Portless = append(append(r.report.Portless, l.Name), l.AltNames...)
 		}
 	}

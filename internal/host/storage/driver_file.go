@@ -40,6 +40,9 @@ func (fileDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locatio
 	if missing {
 		l.Unmounted = mounts.Missing(s.Root, d.Path())
 	}
+	if missing && l.Unmounted == "" && file.path != d.Path() { // the path has a symbolic link
+		l.Unmounted = mounts.Missing(s.Root, file.path)
+	}
 	if missing || special || file.mount.Point == "" {
 		return l, true
 	}

@@ -103,6 +103,8 @@ type NodeHealth struct {
 	Degraded []string `json:",omitempty"`
 	// Wired lists the bridges and interfaces of VMs that have an uplink, with or without a carrier. It is sorted.
 	Wired []string `json:",omitempty" since:"15"`
+	// Unwired lists the links that have lost their uplink port while this cmand ran, and thus not in a reboot.
+	Unwired []string `json:",omitempty" since:"15"`
 	// Portless has the bridges without an uplink. It is not replicated: an entry moves to Problems only if the
 	// bridge is not isolated on purpose, which the other nodes show.
 	Portless []Problem `json:"-"`
@@ -111,7 +113,7 @@ type NodeHealth struct {
 // PortlessProblem is the problem of VMs whose bridge, or the bridge below their interface, lacks its uplink.
 func PortlessProblem(link string, services ...string) Problem {
 	return Problem{Need: Need{Kind: NeedUplink, Name: link}, Severity: Failing, Services: services,
-		Text: "VMs on " + link + " cannot reach the network (" + link + " has no uplink port, but has one on another node)"}
+		Text: "VMs on " + link + " cannot reach the network (" + link + " has no uplink port)"}
 }
 
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
@@ -119,7 +121,7 @@ func IsTree(service string) bool { return strings.HasPrefix(service, "service:")
 
 // Protocol14 returns the part of the report that release 0.7 knows.
 func (h NodeHealth) Protocol14() NodeHealth {
-	h.Services, h.Wired = maps.Clone(h.Services), nil
+	h.Services, h.Wired, h.Unwired = maps.Clone(h.Services), nil, nil
 	h.Problems = slices.Clone(h.Problems)
 	for i, p := range h.Problems {
 		if p.Need.Kind == NeedMedium {
@@ -145,7 +147,7 @@ func CPUWarning(from, to string) string {
 func (h NodeHealth) Equal(other NodeHealth) bool {
 	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
 	sameDisks := slices.Equal(h.Locked, other.Locked) && slices.Equal(h.Degraded, other.Degraded) && maps.EqualFunc(h.Rivals, other.Rivals, slices.Equal)
-	sameLinks := slices.Equal(h.Wired, other.Wired) && slices.EqualFunc(h.Portless, other.Portless, Problem.equal)
+	sameLinks := slices.Equal(h.Wired, other.Wired) && slices.Equal(h.Unwired, other.Unwired) && slices.EqualFunc(h.Portless, other.Portless, Problem.equal)
 	sameServices := h.Hooks == other.Hooks && maps.EqualFunc(h.Services, other.Services, ServiceFacts.Equal)
 	return sameCPU && sameDisks && sameLinks && sameServices && slices.EqualFunc(h.Problems, other.Problems, Problem.equal)
 }

@@ -88,7 +88,7 @@ func TestDeletedCDImage(t *testing.T) {
 	p.step(t, "a power cut", func(t *testing.T) {
 		must(t, p.host1.PowerOff())
 		p.awaitGuests(t, p.host2, web, second)
-		wantOutput(t, p.host2, "clustat --history", "the CD drive is empty, because no node can supply "+sharePath(p.share.name)+"/web.iso")
+		wantOutput(t, p.host2, "clustat --history", "the CD drive is empty, because no node that can start the VM has "+sharePath(p.share.name)+"/web.iso")
 		wantOutput(t, p.host2, "virsh dumpxml --inactive web", "web.iso")
 		wantOutput(t, p.host2, "virsh domblklist second", "second.iso")
 		time.Sleep(20 * time.Second) // two further attempts
