@@ -92,7 +92,7 @@ func (m *shellHost) readState(ctx context.Context, name string) ([]byte, error) 
 
 // writeStateScript creates $s/$f from $n bytes of standard input.
 const writeStateScript = `set -e; mkdir -p "$s"; umask 077; d=$(dirname "$s/$f"); mkdir -p "$d"; t=$(mktemp "$d/.restore.XXXXXX"); trap 'rm -f "$t"' EXIT
-cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync "$t"; mv -f "$t" "$s/$f"; sync "$d" "$d/.." "$s"`
+cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync -d "$t"; mv -f "$t" "$s/$f"; sync -d "$d" "$d/.." "$s"`
 
 // setAsideScript moves cluster.conf ($f) and the replicated state in $s into a new directory, and prints the
 // directory's name. It moves $f first, so that a node cannot start from a partial restore.

@@ -104,16 +104,18 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 // $w is empty if ccs did not read the file from this host. The file may then hold a pending edit that exists
 // only on this node, as recorded in the marker file $e. The script saves such an edit as $r, unless the edit
 // matches $l, the SHA-256 of the configuration that ccs read last.
+//
+// Without -d, the sync of Rust coreutils flushes all file systems, and so waits for a hung share.
 const written = `set -e; umask 027; f=$(readlink -f "$f"); t=$(mktemp "$f.XXXXXX"); trap 'rm -f "$t"' EXIT
 if [ -e "$f" ]; then cp -p "$f" "$t"; else chmod 640 "$t"; fi
-cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync "$t"; sum=$(sha256sum <"$t")
+cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync -d "$t"; sum=$(sha256sum <"$t")
 if [ "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f") && [ "${now%% *}" != "$w" ]; then echo "another program changed the file; try again" >&2; exit 1; fi
 if [ -z "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f" | cut -d" " -f1) && [ "$now" != "$l" ] && [ "$(cat "$e" 2>/dev/null)" = "$now" ]; then cp -p "$f" "$r"; echo replaced; fi
 `
 
 func (m *shellHost) write(ctx context.Context, text, mark string) error {
 	names := fmt.Sprintf("n=%d; w=%s; l=%s; f=%s; e=%s; r=%s; ", len(text), m.was, *m.lastRead, ssh.Quote(m.conf), ssh.Quote(conf.PendingEditFile(m.conf)), ssh.Quote(conf.ReplacedEditFile(m.conf)))
-	output, err := m.script(ctx, names+written+mark+`; mv -f "$t" "$f"; sync "$(dirname "$f")"`, text)
+	output, err := m.script(ctx, names+written+mark+`; mv -f "$t" "$f"; sync -d "$(dirname "$f")"`, text)
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", m.conf, err)
 	}

@@ -126,7 +126,7 @@ func mayRun(ctx context.Context, h host) bool {
 
 // writeKeyScript creates $f from $n bytes of standard input. ln fails if $f exists.
 const writeKeyScript = `set -e; d=$(dirname "$f"); mkdir -p "$d"; t=$(mktemp "$f.XXXXXX"); trap 'rm -f "$t"' EXIT
-cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; chmod 400 "$t"; sync "$t"; ln "$t" "$f"; sync "$d"`
+cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; chmod 400 "$t"; sync -d "$t"; ln "$t" "$f"; sync -d "$d"`
 
 func (m *shellHost) writeKeys(ctx context.Context, file string, keys keyPair) error {
 	ctx, cancel := context.WithTimeout(ctx, fileTime)

@@ -63,7 +63,7 @@ func suitsKind(file, kind string) bool {
 
 func generate(ctx context.Context, file, kind string) error {
 	const script = `umask 077; d=$(dirname "$0"); mkdir -p "$d" && exec 9<"$d" && flock -w 30 9 &&
-{ [ -e "$0" ] || ssh-keygen -q -t "$1" -N '' -f "$0"; } && sync "$0" "$0.pub" "$d"`
+{ [ -e "$0" ] || ssh-keygen -q -t "$1" -N '' -f "$0"; } && sync -d "$0" "$0.pub" "$d"`
 	cmd, output := exec.Command("sh", "-c", script, file, kind), oneLine{proc.Head(512)}
 	cmd.Stderr = output
 	if err := proc.Run(ctx, cmd); err != nil {
@@ -95,4 +95,4 @@ func (d *Dialer) Trust(ctx context.Context, to Destination, keys string) error {
 const AuthorizeScript = `set -e; cd; umask 077; mkdir -p .ssh; f=.ssh/authorized_keys; exec 9>>$f; flock -w 30 9; ` +
 	`while read -r kind key comment; do grep -v "^[[:space:]]*#" $f | grep -qF -e "$key" || ` +
 	`{ [ -z "$(tail -c1 $f)" ] || echo; echo "$kind $key $comment"; } >&9; done; ` +
-	`PATH=$PATH:/usr/sbin; restorecon .ssh $f 2>/dev/null || true; sync $f .ssh`
+	`PATH=$PATH:/usr/sbin; restorecon .ssh $f 2>/dev/null || true; sync -d $f .ssh`
