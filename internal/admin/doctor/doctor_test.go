@@ -171,12 +171,12 @@ func TestFaults(t *testing.T) {
 			replace(&f.conf, "<rm", `<rm outage_timeout="180"`)
 			f.files[mounts.RecoverLocks] = "N"
 			f.files["/proc/self/mountstats"] = "device nfs:/srv mounted on /srv/nfs with fstype nfs4 statvers=1.1\n\tnfsv4:\tsessions,lease_time=30,lease_expired=0\n"
-		}, "advice outages up to 180 s\nadvice outages lacks error_policy='stop'\nwarning nfs lease of 30 s"},
+		}, "advice outages lacks error_policy='stop'\nwarning nfs lease of 30 s"},
 		"storage that outlasts outage_timeout": {func(f *fixture) {
 			replace(&f.conf, "<rm", `<rm outage_timeout="180"`)
 			f.files[mounts.RecoverLocks] = "Y"
 			in(f.files, "/var/lib/cmand/definitions/vm1.xml", "<source file", "<driver name='qemu' error_policy='stop'/><source file")
-		}, "advice outages up to 180 s"},
+		}, ""},
 		"a witness on CephFS": {witnessOn("ceph"), "warning witness is on CephFS"},
 		"a witness on SMB":    {witnessOn("cifs"), "advice witness untested with a dead peer"},
 		"local NFS locks":     {func(f *fixture) { in(f.files, "/proc/self/mountinfo", "nfs:/srv rw", "nfs:/srv rw,local_lock=all") }, "warning nfs keeps its NFS locks"},
@@ -215,7 +215,7 @@ func TestFaults(t *testing.T) {
 			f := healthy(t)
 			tc.plant(f)
 			e := Examine(t.Context(), f.write())
-			wants := strings.Split(tc.want, "\n")
+			wants := strings.FieldsFunc(tc.want, func(r rune) bool { return r == '\n' })
 			for i, f := range e.Findings {
 				if f.Command == "" || f.Node != "host1-cluster" {
 					t.Errorf("no command or node in %+v", f)

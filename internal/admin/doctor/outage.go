@@ -14,9 +14,9 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// outages states what outage_timeout gains and costs, and reports what would keep a guest from outlasting that time.
+// outages reports what would keep a guest from outlasting an outage of the network.
 func outages(_ context.Context, h *host, out *notes) error {
-	if trade := h.Conf.OutageTrade(); trade != "" {
+	if trade := h.Conf.OutageTrade(); trade != "" && h.Conf.OutageTimeout == 0 {
 		out.advise(conf.ChangeOutageTimeout, "%s", trade)
 	}
 	if h.Conf.OutageTimeout == 0 || len(h.Conf.Nodes) < 2 {
