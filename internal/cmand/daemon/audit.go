@@ -237,6 +237,7 @@ func (a *auditor) auditFencing(ctx context.Context, requested bool) (settled boo
 	a.identified = identityRound{c, n.ID, reported, time.Now()}
 	shared = a.amendAudit(context.WithoutCancel(ctx), func(own *cluster.Audit) {
 		for wiring, id := range bmcs { // a BMC that does not answer has not moved
+			id.UUID = cmp.Or(id.UUID, own.BMCs[wiring].UUID) // its configured address is always known
 			bmcs[wiring] = cmp.Or(id, own.BMCs[wiring])
 		}
 		keepAbsentBMCs(c, v.Members, own.BMCs, bmcs)

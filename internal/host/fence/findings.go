@@ -35,7 +35,7 @@ func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Fi
 		m, err := r.meta(fd.Agent)
 		if errors.Is(err, ErrNotInstalled) && !missing[fd.Agent] {
 			missing[fd.Agent] = true
-			r.found = append(r.found, Finding{Severity: conf.Warning, Device: fd.Name, Agent: fd.Agent, Command: install(fd.Agent),
+			r.found = append(r.found, Finding{Severity: conf.Warning, Device: fd.Name, Agent: fd.Agent, Command: InstallCommand(fd.Agent),
 				Message: fmt.Sprintf("agent %q of fencedevice %q is not installed, so this host cannot fence with it", fd.Agent, fd.Name)})
 		}
 		sets := r.attributes(fd)

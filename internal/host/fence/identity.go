@@ -35,8 +35,8 @@ func (f *Fencer) HostIdentity(ctx context.Context) cluster.Identity {
 	return id
 }
 
-// BMCIdentity asks a BMC over the network for its identity. If the agent does not use plain IPMI, the identity is
-// only the configured address. The error says why the login has failed.
+// BMCIdentity asks a BMC over the network for its identity. If the agent uses neither plain IPMI nor Redfish, the
+// identity is only the configured address. The error says why the login has failed.
 func (f *Fencer) BMCIdentity(ctx context.Context, d conf.FenceDevice) (cluster.Identity, error) {
 	return f.askBMC(ctx, d, true)
 }
@@ -57,11 +57,26 @@ func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) 
 	if sharedByBlades := get("target", "plug", "port") != ""; sharedByBlades && identify || address == "" {
 		return cluster.Identity{}, nil
 	}
+	var configured cluster.Identity
+	if _, err := netip.ParseAddr(address); err == nil && get("ipport") == "" { // a port may be forwarded to any BMC
+		configured.Address = address
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*ipmiTime)
+	defer cancel()
+	if l.name() == "fence_redfish" {
+		err := f.logIn(ctx, d, func(password string) (err error) {
+			service := newRedfish(l, password)
+			defer service.client.CloseIdleConnections()
+			if !identify {
+				return service.logIn(ctx)
+			}
+			configured.UUID, err = service.systemUUID(ctx)
+			return err
+		})
+		return configured, err
+	}
 	if agent < 0 || get("hexadecimal_kg") != "" {
-		if _, err := netip.ParseAddr(address); err != nil || get("ipport") != "" { // a port may be forwarded to any BMC
-			address = ""
-		}
-		return cluster.Identity{Address: address}, nil
+		return configured, nil
 	}
 	args := []string{"-I", "lan", "-H", address, "-E", "-v", "-N", "1", "-R", "2"}
 	if plus := get("lanplus"); conf.IsYes(plus) || agent > 0 && !conf.IsNo(plus) {
@@ -72,8 +87,21 @@ func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) 
 			args = append(args, o[0], value)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*ipmiTime)
-	defer cancel()
+	var id cluster.Identity
+	err := f.logIn(ctx, d, func(password string) error {
+		guid, complaint := f.ipmitool(ctx, password, slices.Concat(args, getGUID))
+		err := loginFailure(complaint)
+		if err == nil && identify {
+			id = f.withLAN(ctx, guid, args, password)
+		}
+		return err
+	})
+	return id, err
+}
+
+// logIn calls `session` with the password of a device, unless that could lock the account.
+func (f *Fencer) logIn(ctx context.Context, d conf.FenceDevice, session func(password string) error) error {
+	get := func(names ...string) string { value, _ := line{attrs: d.Attrs}.value(names...); return value }
 	password := get("password", "passwd")
 	if len(password) > 1 && password[0] == '"' && strings.HasSuffix(password, `"`) { // the agent removes these quotes
 		password = password[1 : len(password)-1]
@@ -81,21 +109,13 @@ func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) 
 	if script := get("password_script", "passwd_script"); script != "" {
 		out := proc.Head(4 << 10)
 		if f.execute(ctx, "/bin/sh", []string{"-c", script}, "", nil, out) != nil {
-			return cluster.Identity{}, errors.New("its password script fails")
+			return errors.New("its password script fails")
 		}
 		password = strings.TrimSpace(out.Raw())
 	}
 	defer f.turn(ctx, d.Name)()
-	guid, key := "", sha256.Sum256(fmt.Appendf(nil, "%q", []string{address, get("ipport"), get("username", "login"), password}))
-	err := f.Logins.attempt(ctx, hex.EncodeToString(key[:8]), func() error {
-		var complaint string
-		guid, complaint = f.ipmitool(ctx, password, slices.Concat(args, getGUID))
-		return loginFailure(complaint)
-	})
-	if err != nil || !identify {
-		return cluster.Identity{}, err
-	}
-	return f.withLAN(ctx, guid, args, password), nil
+	key := sha256.Sum256(fmt.Appendf(nil, "%q", []string{get("ip", "ipaddr"), get("ipport"), get("username", "login"), password}))
+	return f.Logins.attempt(ctx, hex.EncodeToString(key[:8]), func() error { return session(password) })
 }
 
 // getGUID is the raw form of Get System GUID, because the releases of ipmitool print a GUID differently.

@@ -29,8 +29,8 @@ var packages = map[string][2]string{
 	"telnet":       {"telnet", "telnet"},
 }
 
-// install returns the shell command that installs a helper program or an agent.
-func install(program string) string {
+// InstallCommand returns the shell command that installs a helper program or an agent.
+func InstallCommand(program string) string {
 	program = filepath.Base(program)
 	p, ok := packages[program]
 	switch {
@@ -96,7 +96,7 @@ func (r *report) programs(fd conf.FenceDevice, runs []line) {
 			if _, err := exec.LookPath(path); err != nil && !slices.Contains(missing, path) {
 				missing = append(missing, path)
 				r.add(conf.Warning, "", "", fd.Name, "fencedevice %q: %s runs %s, which is not installed, so this host cannot fence with it", fd.Name, l.name(), path)
-				r.found[len(r.found)-1].Command = install(path)
+				r.found[len(r.found)-1].Command = InstallCommand(path)
 			}
 		}
 	}

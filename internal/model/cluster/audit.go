@@ -28,7 +28,7 @@ type Identity struct {
 	MAC     string `json:",omitempty"` // of the BMC
 	Address string `json:",omitempty"` // of the BMC
 	GUID    string `json:",omitempty"` // the system GUID in hexadecimal, in the BMC's byte order
-	UUID    string `json:",omitempty"` // the firmware's system UUID in hexadecimal; only the host can read it
+	UUID    string `json:",omitempty"` // the firmware's system UUID in hexadecimal, as the host or a Redfish service reports it
 }
 
 // FenceTest is the result of really fencing a node.

@@ -50,7 +50,7 @@ func compare(bmc, host cluster.Identity) (same, different bool) {
 	case bmc.Address != "" && bmc.Address == host.Address:
 		return true, false
 	}
-	return slices.Contains(byteOrders(host.UUID), bmc.GUID), false
+	return slices.Contains(byteOrders(host.UUID), cmp.Or(bmc.GUID, bmc.UUID)), false
 }
 
 // byteOrders returns a UUID in the orders of RFC 4122, SMBIOS and IPMI. BMCs use all three.
