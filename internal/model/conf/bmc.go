@@ -31,6 +31,17 @@ func (c *Config) ReliesOnWatchdog(n Node) bool {
 	return len(c.Nodes) > 1 && !c.TwoNode && slices.ContainsFunc(n.Fence, func(m FenceMethod) bool { return c.KindOf(m) == FenceWatchdog })
 }
 
+// FencedOnlyByWatchdog returns the names of the nodes whose fence methods all use fence_watchdog.
+func (c *Config) FencedOnlyByWatchdog() (names []string) {
+	for _, n := range c.Nodes {
+		hasOther := slices.ContainsFunc(n.Fence, func(m FenceMethod) bool { return c.KindOf(m) != FenceWatchdog })
+		if len(c.Nodes) > 1 && len(n.Fence) > 0 && !hasOther {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
 // UsesBMC reports whether a fence method depends on the node's BMC.
 func (c *Config) UsesBMC(m FenceMethod) bool {
 	return slices.ContainsFunc(c.FenceDevices, func(fd FenceDevice) bool {

@@ -212,6 +212,13 @@ func (e Element) Add(name string, attrs ...Attr) Element {
 	return c
 }
 
+// MoveBefore puts the element in front of a sibling.
+func (e Element) MoveBefore(sibling Element) {
+	parent := e.e.Parent()
+	parent.RemoveChild(e.e)
+	parent.InsertChildAt(sibling.e.Index(), e.e)
+}
+
 // Remove removes the element from its parent. The surrounding white space is kept.
 func (e Element) Remove() {
 	parent := e.e.Parent()

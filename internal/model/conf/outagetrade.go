@@ -2,8 +2,8 @@ package conf
 
 import (
 	"fmt"
-	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"fangnetz/internal/model/timing"
@@ -39,18 +39,33 @@ func (c *Config) OutageTrade() string {
 		return ""
 	}
 	text := fmt.Sprintf("guests keep running through a network outage of up to %.0f s", c.OutageTimeout.Seconds())
+	bare := c.FencedOnlyByWatchdog()
 	switch grace := c.Grace().Seconds(); {
 	case c.OutageTimeout == 0:
 		text = "a node destroys its guests when it loses quorum, as in a reboot of the switch"
 	case c.TwoNode:
 		text += " that includes the fence devices"
+	case len(bare) == len(c.Nodes):
 	case c.HasWitness():
 		text += fmt.Sprintf(", or %.0f s if it cuts one host off the witness too, but not its fence device", grace)
 	default:
 		text += fmt.Sprintf(", or %.0f s if it cuts off one host, but not its fence device", grace)
 	}
+	failure := "a host fails together with its fence device"
+	if len(bare) == len(c.Nodes) {
+		failure = "a host fails"
+	} else if len(bare) > 0 {
+		failure += ", or has none (" + strings.Join(bare, ", ") + ")"
+	}
 	if byWatchdog {
-		text += fmt.Sprintf("; if a host fails together with its fence device, its guests restart after %.0f s", math.Round(c.WatchdogFailover().Seconds()))
+		text += fmt.Sprintf("; if %s, its guests restart after %.0f s", failure, c.WatchdogFailover().Round(time.Second).Seconds())
 	}
 	return text
+}
+
+// ShortestWatchdogFailover returns the limit to which a lower outage_timeout can shorten WatchdogFailover.
+func (c *Config) ShortestWatchdogFailover() time.Duration {
+	without := *c
+	without.OutageTimeout = 0
+	return without.WatchdogFailover()
 }
