@@ -81,7 +81,7 @@ type powerState struct {
 // askPower asks all fence methods of a node at once, so that a dead device does not delay the others.
 func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID, patience time.Duration) powerState {
 	node := c.NodeByID(id)
-	if node == nil {
+	if node == nil || slices.Contains(c.FencedOnlyByWatchdog(), node.Name) { // there is no device that could answer
 		return powerState{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -64,3 +64,15 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 		})
 	}
 }
+
+// Otherwise the status would claim that a fence device reports the node on.
+func TestAWatchdogGivesNoAnswer(t *testing.T) {
+	x := Executor{Inquirer: slowDevices{{cluster.DeviceState{NoStatus: true}, 0}}}
+	config := &conf.Config{
+		Nodes:        []conf.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Fence: []conf.FenceMethod{{Devices: []conf.Device{{Name: "self"}}}}}},
+		FenceDevices: []conf.FenceDevice{{Name: "self", Agent: "fence_watchdog"}},
+	}
+	if got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true}, config); got != (rgmanager.Inquired{About: 2}) {
+		t.Errorf("%+v; want no answer", got)
+	}
+}

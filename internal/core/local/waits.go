@@ -31,6 +31,9 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 	for i, f := range st.Fencing {
 		if v := c.victims[f.Node]; v.wait.Cause != "" && proceeds {
 			why := v.wait.Cause.Explain()
+			if v.wait.Cause == fencewait.Unanswered && slices.Contains(c.Conf().FencedOnlyByWatchdog(), c.Conf().NodeName(f.Node)) {
+				why = "it does not answer, and only its watchdog can fence it"
+			}
 			if at := v.waitAt.Add(v.wait.Grace); v.wait.Grace > 0 && at.Before(v.deadline()) {
 				why += ", and it is fenced at " + clockTime(at) + " if it stays silent"
 			}
