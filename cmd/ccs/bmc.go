@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
@@ -17,6 +18,8 @@ import (
 
 // checkBMCs queries each BMC from up to two other nodes, and sets the cipher suite that it accepts.
 func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
+	nodes = withBMC(nodes)
+	p.recallCiphers(ctx, nodes)
 	for i, a := range wait.Map(nodes, 8, func(n *setup.Node) (a bmcAnswer) {
 		at := slices.Index(p.names, n.Name)
 		others := slices.DeleteFunc(slices.Concat(p.names[at+1:], p.names[:at]), func(name string) bool { return p.hosts[name] == nil })
@@ -27,13 +30,27 @@ func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
 			if a = queryBMC(ctx, p.hosts[from], *n); a.problem != "" {
 				return bmcAnswer{problem: fmt.Sprintf("its BMC %s, asked from %s, %s", n.BMC(), from, a.problem)}
 			}
+			n.Cipher = a.cipher
 		}
 		return a
 	}) {
 		if n := nodes[i]; a.problem != "" {
 			p.add(n.Name, "%s", a.problem)
-		} else if a.cipher != "" {
-			n.Cipher, p.bmcs = a.cipher, append(p.bmcs, answeredBMC{*n, a.identity})
+		} else if a.answered {
+			p.bmcs = append(p.bmcs, answeredBMC{*n, a.identity})
+		}
+	}
+}
+
+// recallCiphers prefers the cipher suites in a cluster.conf that the hosts have already, so that a repeated command
+// writes the same file.
+func (p *preflight) recallCiphers(ctx context.Context, nodes []*setup.Node) {
+	for _, name := range p.reached() {
+		text, _ := p.hosts[name].read(ctx) // the later checks report an error
+		if earlier, err := backup.Load([]byte(text)); err == nil {
+			for _, n := range nodes {
+				n.Cipher = cmp.Or(n.CipherIn(earlier), n.Cipher)
+			}
 		}
 	}
 }
@@ -58,18 +75,24 @@ func (p *preflight) checkOwners(hosts map[string]cluster.Identity) {
 	}
 }
 
-// statusScript runs the fence agent, whose parameters come on standard input, and prints its exit status last.
-const statusScript = adminPath + setup.Agent + " 2>&1; printf '\\n%s' $?"
+// statusScript runs a fence agent, whose parameters come on standard input, and prints its exit status last.
+func statusScript(agent string) string { return adminPath + agent + " 2>&1; printf '\\n%s' $?" }
 
 // bmcAnswer is the cipher suite that a BMC accepts and its identity, or else a problem.
 type bmcAnswer struct {
 	cipher, problem string
 	identity        cluster.Identity
+	answered        bool
 }
 
+// queryBMC tries the node's cipher suite first.
 func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
 	var diagnosis, output string
-	for _, n.Cipher = range setup.Ciphers {
+	ciphers, protocol := once(append([]string{n.Cipher}, setup.Ciphers...)), "IPMI over LAN"
+	if n.Redfish {
+		ciphers, protocol = ciphers[:1], "Redfish"
+	}
+	for _, n.Cipher = range ciphers {
 		input := "action=status\n"
 		for _, a := range n.Device() {
 			input += a.Key + "=" + a.Value + "\n"
@@ -78,21 +101,24 @@ func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
 		if direct.Rejected { // the password is sent only once
 			return bmcAnswer{problem: "does not accept the login: " + direct.Diagnosis}
 		}
-		out, err := h.script(ctx, statusScript, input)
+		if direct.Unfit {
+			return bmcAnswer{problem: "cannot be used: " + direct.Diagnosis}
+		}
+		out, err := h.script(ctx, statusScript(n.Agent()), input)
 		last := strings.LastIndexByte(out, '\n') + 1
 		switch {
 		case err != nil:
 			output = err.Error()
 		case out[last:] == "0":
-			return bmcAnswer{cipher: n.Cipher, identity: direct.BMC}
+			return bmcAnswer{cipher: n.Cipher, identity: direct.BMC, answered: true}
 		case out[last:] == "2":
 			return bmcAnswer{problem: "reports that the power is off; check that it belongs to this host"}
 		default:
 			output = cluster.FenceCause(strings.ReplaceAll(proc.Plain(out[:last]), n.Password, "***"))
 		}
-		diagnosis = cmp.Or(diagnosis, direct.Diagnosis)
+		diagnosis = cmp.Or(direct.Diagnosis, diagnosis)
 	}
-	return bmcAnswer{problem: "does not accept the login: " + cmp.Or(diagnosis, output+"; check its address, user and password, and that IPMI over LAN is on")}
+	return bmcAnswer{problem: "does not accept the login: " + cmp.Or(diagnosis, output+"; check its address, user and password, and that "+protocol+" is on")}
 }
 
 // auditNewNodes has the cluster query its fence devices, so that the first protection report is complete.

@@ -35,13 +35,13 @@ func TestSetup(t *testing.T) {
 	r := newRack(t, nil)
 	r.faults = []string{"cipher b3"}
 	const line = "--setup a n1=b1 n2=b2 n3=b3" + login
-	r.want(0, line+" --dry-run", `password="`+conf.Redacted, `cipher="17"`, "fence_watchdog", "Nothing was changed")
+	r.want(0, line+" --dry-run", `password="`+conf.Redacted, `cipher="3"`, "fence_watchdog", "Nothing was changed")
 	r.wantSteps()
 	r.faults = append(r.faults, "softdog n3")
 	r.want(0, line, "n3 has no watchdog device", "Cluster a is running")
 	text := recommended(3)
-	at := strings.LastIndex(text, `cipher="3"`)
-	r.wantCluster(text[:at]+strings.Replace(text[at:], "3", "17", 1), "n1", "n2", "n3")
+	at := strings.LastIndex(text, `cipher="17"`)
+	r.wantCluster(text[:at]+strings.Replace(text[at:], "17", "3", 1), "n1", "n2", "n3")
 	r.steps = nil
 	r.want(0, line, "No change")
 	r.wantSteps("start n1", "start n2", "start n3")

@@ -30,6 +30,7 @@ Nodes:
       --start, --stop          Start or stop this node, or the one of -h
       --joinnode <node>=<bmc>  Check a host, and add it to the running cluster
       --retirenode <node>      Drain, stop, remove and erase a node
+      --addbmc <node>=<bmc>... Check BMCs, and fence these nodes with them
 
 The whole cluster:
       --setup <cluster> <node>=<bmc>...
@@ -41,13 +42,18 @@ The whole cluster:
       --savecluster <file>     Back up cluster.conf, the intent and the VM records
       --restorecluster <file>  Install a backup on all nodes of a stopped cluster
 
-Options of --setup, --joinnode, --change and --setwitness:
+Options of --setup, --joinnode, --addbmc, --change and --setwitness:
       --bmc-user <user>, --password-file <file>, --dry-run
+      --no-bmc                 Accept nodes without =<bmc>; only their watchdog
+                               fences them, so a failover takes minutes
+      --redfish                Use Redfish, not IPMI; --ssl-insecure accepts a
+                               certificate that cannot be verified
       --witness <path>|none    The shared directory, new file or block device for
                                the witness of a new pair; default: a shared mount
 
 Examples:
       ccs --setup alpha node1=10.0.0.1 node2=10.0.0.2 --bmc-user fence
+      ccs --setup trial node1 node2 node3 --no-bmc
       ccs --addvm web --activate
       ccs --change vm:web recovery=relocate
 

@@ -71,6 +71,9 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	c.printIf(err == nil && changed && old.TwoNode, "Three nodes need neither two_node nor a fence delay, so the update removes them.")
 	c.printIf(err == nil && changed && old.HasWitness(), "Three nodes need no witness, so the update removes it.")
 	c.printIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
+	if err == nil && len(p.watchdogOnly) > 0 {
+		c.stateTrade(l.text)
+	}
 	if err != nil || c.q.has("dry-run") {
 		return err
 	}
@@ -98,7 +101,7 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	if len(l.config.Domains) > 0 && !slices.ContainsFunc(l.config.Domains, lists) {
 		c.println("It is in no failover domain; add it with ccs --addfailoverdomainnode.")
 	}
-	return nil
+	return c.confirmWatchdogs(ctx, p)
 }
 
 // withNode returns the configuration with a node, or nil if the active one lists it.
@@ -111,14 +114,7 @@ func withNode(l *live, n *setup.Node) ([]byte, error) {
 
 // checkNewNode runs all checks for a host that is about to join.
 func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*preflight, error) {
-	var members, offline []string
-	for _, node := range l.config.Nodes {
-		if l.state.Member(node.ID).Online {
-			members = append(members, node.Name)
-		} else if node.Name != n.Name {
-			offline = append(offline, node.Name)
-		}
-	}
+	members, offline := l.membership()
 	p := c.beginPreflight(ctx, append(members, n.Name))
 	next, err := withNode(l, n)
 	p.joiner, p.joined = n.Name, l.text
@@ -129,7 +125,8 @@ func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*pr
 	if err != nil {
 		p.problems = append(p.problems, err.Error())
 	}
-	for _, name := range offline {
+	p.expect(p.joined, n.Name)
+	for _, name := range without(offline, n.Name) {
 		p.warnings = append(p.warnings, name+" is offline, so its names and logins are not checked")
 	}
 	var listeners []string

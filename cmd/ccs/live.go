@@ -56,6 +56,18 @@ func (c *command) openLive(ctx context.Context) (*live, error) {
 	return l, err
 }
 
+// membership returns the names of the nodes that are online, and of the others.
+func (l *live) membership() (members, offline []string) {
+	for _, node := range l.config.Nodes {
+		if l.state.Member(node.ID).Online {
+			members = append(members, node.Name)
+		} else {
+			offline = append(offline, node.Name)
+		}
+	}
+	return members, offline
+}
+
 // act asks cmand to perform an action on a service or node. It returns an error unless cmand reports success.
 func (l *live) act(ctx context.Context, a wire.Action) error {
 	answer, err := l.client.Act(ctx, a)

@@ -110,11 +110,12 @@ var actions = []action{
 	{"joinnode", true, (*command).joinNode},
 	{"change", true, (*command).changeObject},
 	{"setwitness", false, (*command).setWitness},
+	{"addbmc", true, (*command).addBMCs},
 }
 
 // newerActions and newerModifiers came after release 0.4. They make no earlier abbreviation ambiguous.
 var (
-	newerActions   = []string{"setup", "joinnode", "change", "setwitness"}
+	newerActions   = []string{"setup", "joinnode", "change", "setwitness", "addbmc"}
 	newerModifiers = []string{"bmc-user", "password-file", "dry-run"}
 )
 
@@ -124,8 +125,17 @@ func (q request) checkNewer() error {
 	alone := len(asked) == 1 && slices.Contains(newerActions, asked[0].name)
 	for _, name := range slices.Concat(newerActions, newerModifiers) {
 		if q.has(name) && !alone {
-			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode, --change or --setwitness", name)
+			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode, --change, --setwitness or --addbmc", name)
 		}
+	}
+	addsNodes := q.has("setup") || q.has("joinnode")
+	switch {
+	case q.has("no-bmc") && !addsNodes:
+		return errors.New("--no-bmc needs --setup or --joinnode")
+	case q.has("redfish") && !addsNodes && !q.has("addbmc"):
+		return errors.New("--redfish needs --setup, --joinnode or --addbmc")
+	case q.has("ssl-insecure") && !q.has("redfish"):
+		return errors.New("--ssl-insecure needs --redfish")
 	}
 	place, given := q.asked["witness"]
 	if !given {
@@ -162,7 +172,7 @@ var modifiers = []getopt.Long{
 	{Name: "activate"}, {Name: "backup"}, {Name: "debug"}, {Name: "nodeid", Arg: true}, {Name: "votes", Arg: true},
 	{Name: "noenable"}, {Name: "nodisable"}, {Name: "nounfence"},
 	{Name: "bmc-user", Arg: true, Newer: true}, {Name: "password-file", Arg: true, Newer: true}, {Name: "dry-run", Newer: true},
-	{Name: "witness", Arg: true, Newer: true},
+	{Name: "witness", Arg: true, Newer: true}, {Name: "no-bmc", Newer: true}, {Name: "redfish", Newer: true}, {Name: "ssl-insecure", Newer: true},
 }
 
 // letters maps each short option to its long name.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/term"
@@ -20,19 +21,45 @@ func (c *command) newNodes(operands []string) (nodes []*setup.Node, err error) {
 		return nil, errors.New("other users can read a command line, so -p is not accepted; use the prompt or --password-file")
 	}
 	var problems []error
-	var subjects []string
 	for _, operand := range operands {
 		n, err := setup.ParseNode(operand, c.q.asked["bmc-user"])
-		nodes, problems, subjects = append(nodes, &n), append(problems, err), append(subjects, n.User+" on the BMC "+n.BMC())
+		if err == nil && !n.HasBMC() && !c.q.has("no-bmc") {
+			err = fmt.Errorf("%q lacks the address of the BMC; write NODE=BMC%s", operand, c.noBMCHint())
+		}
+		nodes, problems = append(nodes, &n), append(problems, err)
 	}
-	if err := errors.Join(problems...); err != nil {
+	managed := withBMC(nodes)
+	switch err := errors.Join(problems...); {
+	case err != nil:
 		return nil, err
+	case c.q.has("no-bmc") && len(managed) == len(nodes):
+		return nil, errors.New("--no-bmc is for nodes that are named without =BMC, and there is none")
+	case len(managed) == 0 && c.q.has("redfish"):
+		return nil, errors.New("--redfish needs the address of a BMC; write NODE=BMC")
+	case len(managed) == 0:
+		return nodes, nil
+	}
+	var subjects []string
+	for _, n := range managed {
+		n.Redfish, n.Insecure = c.q.has("redfish"), c.q.has("ssl-insecure")
+		subjects = append(subjects, n.User+" on the BMC "+n.BMC())
 	}
 	passwords, err := c.passwords(subjects)
 	for i, password := range passwords {
-		nodes[i].Password = password
+		managed[i].Password = password
 	}
 	return nodes, err
+}
+
+func (c *command) noBMCHint() string {
+	if c.q.has("addbmc") {
+		return ""
+	}
+	return ", or add --no-bmc to fence it by its watchdog alone"
+}
+
+func withBMC(nodes []*setup.Node) []*setup.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *setup.Node) bool { return !n.HasBMC() })
 }
 
 // passwords returns one password for each subject, from --password-file or else from the terminal.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/ssh"
@@ -50,6 +51,19 @@ type preflight struct {
 	// For --joinnode, joiner is the new node, and joined the cluster.conf that lists it.
 	joiner string
 	joined []byte
+	// programs are what each host needs for fencing, and watchdogOnly the hosts that nothing else will fence.
+	programs, watchdogOnly []string
+}
+
+// expect notes what the hosts need for the fencing of a cluster.conf. `starting` are the hosts that the command will
+// start. Other checks report a file that cannot be loaded.
+func (p *preflight) expect(text []byte, starting ...string) {
+	config, err := backup.Load(text)
+	if err != nil {
+		return
+	}
+	p.programs = setup.Programs(config)
+	p.watchdogOnly = slices.DeleteFunc(config.FencedOnlyByWatchdog(), func(name string) bool { return !slices.Contains(starting, name) })
 }
 
 func (p *preflight) add(node, format string, args ...any) {
@@ -131,7 +145,7 @@ func (p *preflight) inspect(ctx context.Context, name, keyFile string) (found pr
 func (p *preflight) examine(ctx context.Context, logins bool) map[string]netip.Addr {
 	names, own := p.reached(), map[string]netip.Addr{}
 	answers := wait.Map(names, len(names), func(name string) setup.Answer {
-		q := setup.Question{Self: name, Nodes: p.names}
+		q := setup.Question{Self: name, Nodes: p.names, Programs: p.programs, NeedsWatchdog: slices.Contains(p.watchdogOnly, name)}
 		if logins {
 			q.Login = without(names, name)
 		}
@@ -208,6 +222,11 @@ func (c *command) finishPreflight(ctx context.Context, p *preflight, port int, l
 	if p.joiner != "" && len(p.problems) == 0 {
 		p.checkRoutes(ctx, p.joined, p.joiner)
 	}
+	return c.conclude(p)
+}
+
+// conclude prints the warnings of the checks, and returns all problems.
+func (c *command) conclude(p *preflight) error {
 	for _, text := range p.doubts {
 		if err := c.refuseWarnings([]string{text}); err != nil {
 			p.problems = append(p.problems, err.Error())
@@ -216,7 +235,11 @@ func (c *command) finishPreflight(ctx context.Context, p *preflight, port int, l
 		}
 	}
 	if len(p.unproven) > 0 && len(p.problems) == 0 && len(p.names) > 1 {
-		c.warn("cannot tell by in-band IPMI whether the BMC address is right for %s; while all services are disabled, fence_check --prove tests that by fencing each node", strings.Join(p.unproven, ", "))
+		evidence := "in-band IPMI"
+		if c.q.has("redfish") {
+			evidence = "in-band IPMI or the system UUID"
+		}
+		c.warn("cannot tell by %s whether the BMC address is right for %s; while all services are disabled, fence_check --prove tests that by fencing each node", evidence, strings.Join(p.unproven, ", "))
 	}
 	for _, text := range p.warnings {
 		c.warn("%s", text)

@@ -35,7 +35,8 @@ type rack struct {
 	terminal bool
 	// before is called before each step that changes a host, and may fail it.
 	before func(step string) error
-	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port, join, softdog and release.
+	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port, join, softdog, release,
+	// nowatchdog, and alarm for a watchdog device that cmand refuses.
 	faults     []string
 	objections []string
 	tried      wire.TryAnswer
@@ -70,7 +71,7 @@ func recommended(n int) string { return withWitness(n, "") }
 func withWitness(n int, path string) string {
 	var nodes []setup.Node
 	for i := 1; i <= n; i++ {
-		nodes = append(nodes, setup.Node{Name: fmt.Sprint("n", i), Address: fmt.Sprint("b", i), User: "fence", Password: bmcPassword, Cipher: "3"})
+		nodes = append(nodes, setup.Node{Name: fmt.Sprint("n", i), Address: fmt.Sprint("b", i), User: "fence", Password: bmcPassword, Cipher: "17"})
 	}
 	return string(setup.Recommended("a", nodes, path))
 }
@@ -145,7 +146,7 @@ func (r *rack) host(name string, lastRead *string) (host, error) {
 			return "", ctx.Err()
 		case has(examineOption):
 			return r.examine(name, stdin)
-		case has(setup.Agent):
+		case has(setup.IPMIAgent), has(setup.RedfishAgent):
 			return r.bmc(stdin), nil
 		case has("date +") && r.has("clock", name):
 			return fmt.Sprint(time.Now().Add(time.Hour).UnixMilli()), nil
@@ -194,8 +195,10 @@ func (r *rack) examine(name, question string) (string, error) {
 		a.BMC.GUID = r.guids[q.BMC.Address]
 	case q.Watchdog:
 		r.mu.Lock()
-		a = setup.Answer{Loaded: r.has("softdog", name), Armed: !r.has("softdog", name)}
+		a = setup.Answer{Loaded: r.has("softdog", name), Armed: !r.has("softdog", name) && !r.has("alarm", name)}
 		r.mu.Unlock()
+	case q.NeedsWatchdog && r.has("nowatchdog", name):
+		a.Problems = []string{"it needs a watchdog device"}
 	case q.Witness == nil:
 	case q.Witness.Op != witness.Survey:
 		a = setup.Examine(r.t.Context(), q)
@@ -223,7 +226,7 @@ func (r *rack) bmc(input string) string {
 		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
 		given[key] = value
 	}
-	wrongCipher := r.has("cipher", given["ip"]) != (given["cipher"] == "17")
+	wrongCipher := r.has("cipher", given["ip"]) && given["cipher"] != "3"
 	switch {
 	case r.has("locks", given["ip"]):
 		r.t.Error("the agent sends a rejected password again")
@@ -243,9 +246,9 @@ func (r *rack) Status(context.Context) (cluster.Status, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	st := cluster.Status{Local: 1, Quorate: true, Services: r.services}
-	for i, name := range nodesOf(r.active()) {
+	for _, name := range nodesOf(r.active()) {
 		online := r.running[name] && !r.has("join", name)
-		st.Members = append(st.Members, cluster.Member{ID: cluster.NodeID(i + 1), Name: name, Configured: true, Online: online, Manager: online})
+		st.Members = append(st.Members, cluster.Member{ID: cluster.NodeID(name[1] - '0'), Name: name, Configured: true, Online: online, Manager: online})
 	}
 	if c, err := backup.Load([]byte(r.active())); err == nil && c.HasWitness() {
 		st.Device = &cluster.QuorumDevice{Name: c.QuorumDisk.Name(), Voting: true}

@@ -36,7 +36,7 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	if err == nil && l.config.NodeByName(name) != nil {
 		if err = c.removeNode(interruptible, l, *l.config.NodeByName(name)); err == nil {
 			c.eraseOrWarn(ctx, l, name)
-			c.witnessOrWarn(ctx, l.config)
+			c.witnessOrWarn(ctx, l.config, name)
 		}
 	} else if err == nil {
 		if err = c.eraseNode(ctx, l, name); known && errors.Is(err, fs.ErrNotExist) {
@@ -69,11 +69,15 @@ func (c *command) eraseOrWarn(ctx context.Context, l *live, name string) {
 
 // witnessOrWarn gives the pair that remains of three nodes a witness. That takes a second update, because a quorum
 // device can be added only while all nodes are members.
-func (c *command) witnessOrWarn(ctx context.Context, old *conf.Config) {
-	if len(old.Nodes) != 3 || old.Device().Kind != "" {
+func (c *command) witnessOrWarn(ctx context.Context, old *conf.Config, retired string) {
+	if !leavesPair(old) {
 		return
 	}
-	if err := c.changeWitness(ctx, c.q.asked["witness"]); err != nil {
+	switch err := c.changeWitness(ctx, c.q.asked["witness"]); {
+	case err == nil:
+	case len(without(old.FencedOnlyByWatchdog(), retired)) > 0:
+		c.warn("until ccs --setwitness succeeds, the remaining pair loses quorum if either node stops: %v", err)
+	default:
 		c.warn("the remaining pair needs a witness to survive a pulled power cord: %v", err)
 	}
 }
@@ -115,6 +119,9 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 	if err != nil {
 		return err
 	}
+	if err := c.checkRemainingPair(ctx, l, next); err != nil {
+		return err
+	}
 	warnings, err := l.precheck(ctx, next)
 	if err != nil {
 		return err
@@ -148,6 +155,22 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 	return nil
 }
 
+// checkRemainingPair refuses to leave a pair that needs a witness for its fencing, and has no place for one. `next` is
+// the configuration without the retired node.
+func (c *command) checkRemainingPair(ctx context.Context, l *live, next []byte) error {
+	pair, err := backup.Load(next)
+	if err != nil || !leavesPair(l.config) || len(pair.FencedOnlyByWatchdog()) == 0 {
+		return nil // precheck reports an error
+	}
+	p := c.beginPreflight(ctx, namesOf(pair))
+	p.watchdogOnly = pair.FencedOnlyByWatchdog()
+	p.requireWitness(p.planWitness(ctx, pair.Name, c.q.asked["witness"], next))
+	return p.verdict()
+}
+
+// leavesPair reports whether the removal of a node leaves two without a quorum device.
+func leavesPair(c *conf.Config) bool { return len(c.Nodes) == 3 && c.Device().Kind == "" }
+
 // dropNode activates the configuration without a node that is down. `m` is the node as the command first saw it.
 func (c *command) dropNode(ctx context.Context, l *live, m cluster.Member, done *retirement) error {
 	// The configuration may have changed during a long drain.
@@ -166,7 +189,7 @@ func (c *command) dropNode(ctx context.Context, l *live, m cluster.Member, done 
 		return err
 	}
 	c.println("Removed %s from cluster.conf.", m.Name)
-	if !m.Online { // evacuate has removed the witness of a member
+	if done.witness == "" { // otherwise evacuate has removed it
 		c.removeWitness(ctx, l.config, l.shellHost)
 	}
 	return nil
@@ -250,7 +273,8 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 	}
 	// From here on, finishing is faster than starting the node again.
 	ctx = context.WithoutCancel(ctx)
-	if l.config.HasWitness() { // a quorum device can be removed only while all nodes are members
+	// A pair without BMCs cannot use two_node, so it loses its witness together with the node.
+	if l.config.HasWitness() && len(l.config.FencedOnlyByWatchdog()) == 0 {
 		if err := c.dropWitness(ctx, l); err != nil {
 			return fmt.Errorf("cannot remove the witness: %w", err)
 		}

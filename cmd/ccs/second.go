@@ -42,6 +42,8 @@ func (c *command) joinSecond(ctx context.Context, text []byte, config *conf.Conf
 	if err != nil {
 		p.problems = append(p.problems, err.Error())
 	}
+	p.expect(next, p.names...)
+	p.requireWitness(w)
 	if p.hosts[n.Name] != nil {
 		found := p.inspect(ctx, n.Name, config.KeyFile)
 		if found.text != "" && found.text != string(next) || found.hasRun || found.running {
@@ -57,6 +59,9 @@ func (c *command) joinSecond(ctx context.Context, text []byte, config *conf.Conf
 			"run ccs --stop and repeat this command, which starts them again")
 	}
 	c.announce(w)
+	if len(p.watchdogOnly) > 0 {
+		c.stateTrade(next)
+	}
 	if c.q.has("dry-run") {
 		c.println("All checks have passed. Nothing was changed.")
 		return nil
@@ -96,5 +101,8 @@ func (c *command) formPair(ctx context.Context, p *preflight, w witnessPlan, tex
 		return errors.Join(err, c.stopNodes(ctx, p, p.names), errors.New("run ccs --startall when the cause is fixed"))
 	}
 	c.println("%s has joined the cluster.", second)
-	return p.awaitVote(ctx, w.Path)
+	if err := p.awaitVote(ctx, w.Path); err != nil {
+		return err
+	}
+	return c.confirmWatchdogs(ctx, p)
 }

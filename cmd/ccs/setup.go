@@ -30,7 +30,7 @@ func (c *command) setup(ctx context.Context, name string) error {
 
 func (c *command) createCluster(ctx context.Context, name string) error {
 	if c.q.has("file") || c.q.has("host") || len(c.q.operands) == 0 {
-		return errors.New("write ccs --setup CLUSTER NODE=BMC..., without -f and -h")
+		return errors.New("write ccs --setup CLUSTER NODE=BMC... or ccs --setup CLUSTER NODE... --no-bmc, without -f and -h")
 	}
 	nodes, err := c.newNodes(c.q.operands)
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 	c.announce(w)
 	c.stateTrade([]byte(text))
 	if c.q.has("dry-run") {
-		for _, n := range nodes {
+		for _, n := range withBMC(nodes) {
 			n.Password = conf.Redacted
 		}
 		c.println("%sAll checks have passed. Nothing was changed.", setup.Recommended(name, values(nodes), w.Path))
@@ -75,6 +75,9 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 		return errors.Join(err, c.stopNodes(ctx, p, p.names), errors.New("repeat this command when the cause is fixed"))
 	}
 	if err := p.awaitVote(ctx, w.Path); err != nil {
+		return err
+	}
+	if err := c.confirmWatchdogs(ctx, p); err != nil {
 		return err
 	}
 	if len(running) == len(nodes) {
@@ -122,6 +125,8 @@ func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*set
 	if err != nil && len(p.problems) == 0 {
 		p.problems = append(p.problems, err.Error())
 	}
+	p.expect([]byte(text), p.names...)
+	p.requireWitness(w)
 	listeners := p.names
 	if running := p.checkUnused(ctx, text); len(running) > 0 || config == nil {
 		listeners = nil // corosync has the port

@@ -30,13 +30,23 @@ func (c *command) changeObject(ctx context.Context, object string) error {
 	} else if err == nil {
 		var l *live
 		if l, err = c.openLive(ctx); err == nil {
-			var changed bool
-			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) }, c.judgeChange)
-			c.printIf(err == nil && !changed, "No change.")
+			err = c.changeLive(ctx, l, object, values)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("cannot change %s: %w", object, err)
+	}
+	return nil
+}
+
+func (c *command) changeLive(ctx context.Context, old *live, object string, values []conf.Attr) error {
+	l, changed, err := c.update(ctx, old, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) }, c.judgeChange)
+	if err != nil {
+		return err
+	}
+	c.printIf(!changed, "No change.")
+	if trade := l.config.OutageTrade(); trade != "" && trade != old.config.OutageTrade() {
+		c.println("With these settings, %s.", trade)
 	}
 	return nil
 }

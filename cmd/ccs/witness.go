@@ -118,6 +118,24 @@ func (w witnessPlan) missing() string {
 
 const witnessRemedy = "ccs --setwitness PATH, with a shared directory or a blank LUN of 1 MiB"
 
+// errNeedsWitness refuses a pair without a witness, in which only their watchdogs would fence some nodes.
+func errNeedsWitness(watchdogOnly []string, remedy string) error {
+	return fmt.Errorf("a watchdog alone can fence %s only if the pair has a witness; %s", strings.Join(watchdogOnly, " and "), remedy)
+}
+
+// requireWitness refuses a new pair whose watchdogs could not fence it.
+func (p *preflight) requireWitness(w witnessPlan) {
+	planned := w.pair.Ask != nil // otherwise the cluster is no pair, or a problem has been noted
+	if !planned || w.Path != "" || len(p.watchdogOnly) == 0 {
+		return
+	}
+	remedy := "add --witness PATH, with a shared directory or a blank LUN of 1 MiB"
+	if !w.declined {
+		remedy = w.missing() + ", so " + remedy
+	}
+	p.problems = append(p.problems, errNeedsWitness(p.watchdogOnly, remedy).Error())
+}
+
 // announce says which witness a pair gets, and what that means.
 func (c *command) announce(w witnessPlan) {
 	const risk = "With two_node, a pulled power cord needs fence_ack_manual, and a node that starts alone may have to wait for its peer."
@@ -137,9 +155,18 @@ func (c *command) announce(w witnessPlan) {
 
 // stateTrade says what the outage_timeout of a cluster.conf gains and costs.
 func (c *command) stateTrade(text []byte) {
-	if config, err := backup.Load(text); err == nil && config.OutageTrade() != "" {
-		c.println("With these settings, %s.", config.OutageTrade())
+	config, err := backup.Load(text)
+	if err != nil || config.OutageTrade() == "" {
+		return
+	}
+	c.println("With these settings, %s.", config.OutageTrade())
+	if len(config.FencedOnlyByWatchdog()) == 0 {
 		c.println("To change that, run %s.", conf.ChangeOutageTimeout)
+		return
+	}
+	c.println("To shorten the failover, add BMCs with ccs --addbmc NODE=BMC.")
+	if shortest := config.ShortestWatchdogFailover(); shortest < config.WatchdogFailover() {
+		c.println("Or lower both times with %s; the failover takes at least %.0f s.", conf.ChangeOutageTimeout, shortest.Round(time.Second).Seconds())
 	}
 }
 
@@ -251,6 +278,9 @@ func (c *command) changeWitness(ctx context.Context, place string) error {
 	}
 	defer unlock()
 	old := l.config
+	if bare := old.FencedOnlyByWatchdog(); place == noWitness && len(bare) > 0 {
+		return errNeedsWitness(bare, "run ccs --addbmc NODE=BMC first")
+	}
 	w, err := p.planChange(ctx, l, place)
 	if err != nil {
 		return err
@@ -344,6 +374,9 @@ func (c *command) restoredWitness(ctx context.Context, text []byte, config *conf
 	}
 	if err := setup.CheckPair(config); err != nil {
 		return w, nil, err
+	}
+	if bare := config.FencedOnlyByWatchdog(); place == noWitness && len(bare) > 0 {
+		return w, nil, errNeedsWitness(bare, "name a place with --witness PATH")
 	}
 	names := namesOf(config)
 	pair := pairOf(config.Name, names, map[string]*shellHost{names[0]: hosts[0], names[1]: hosts[1]}, text)

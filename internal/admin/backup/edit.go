@@ -115,7 +115,9 @@ func usedDevices(nodes conf.Element) (names []string) {
 func adjustQuorum(root conf.Element, c *conf.Config, removed string) (twoNode bool) {
 	remaining := slices.DeleteFunc(slices.Clone(c.Nodes), func(n conf.Node) bool { return n.Name == removed })
 	pair := len(remaining) == 2 && remaining[0].Votes == 1 && remaining[1].Votes == 1
-	twoNode = pair && c.Device().Kind == ""
+	// With two_node, no watchdog can fence. Such a pair needs both votes until it has a witness.
+	needsWatchdog := slices.ContainsFunc(c.FencedOnlyByWatchdog(), func(name string) bool { return name != removed })
+	twoNode = pair && c.Device().Kind == "" && !needsWatchdog
 	cman, found := root.First("cman")
 	switch {
 	case twoNode:

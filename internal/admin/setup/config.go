@@ -3,87 +3,14 @@
 package setup
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
 	"fangnetz/internal/model/conf"
 )
-
-// Agent is the fence agent of a BMC.
-const Agent = "fence_ipmilan"
-
-// Ciphers lists the IPMI cipher suites that BMCs accept, the most common one first.
-var Ciphers = []string{"3", "17"}
-
-// Node is a node with its BMC.
-type Node struct {
-	Name           string
-	Address, Port  string // of the BMC; Port is empty for the default
-	User, Password string
-	Cipher         string
-}
-
-// ParseNode parses an operand of the form NODE=[USER@]ADDRESS[:PORT]. `user` is the default for USER.
-func ParseNode(operand, user string) (Node, error) {
-	name, bmc, found := strings.Cut(operand, "=")
-	if name == "password" || name == "passwd" {
-		return Node{}, errors.New("other users can read a command line, so it takes no password; use the prompt or --password-file")
-	}
-	n := Node{Name: name, Address: bmc, User: user, Cipher: Ciphers[0]}
-	if at := strings.LastIndexByte(bmc, '@'); at >= 0 {
-		n.User, n.Address = bmc[:at], bmc[at+1:]
-	}
-	if host, port, err := net.SplitHostPort(n.Address); err == nil {
-		if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 {
-			return n, fmt.Errorf("the BMC of %s has the invalid port %q", name, port)
-		}
-		n.Address, n.Port = host, port
-	}
-	switch {
-	case !found:
-		return n, fmt.Errorf("%q lacks the address of the BMC; write NODE=BMC", operand)
-	case !conf.ValidHost(n.Name):
-		return n, fmt.Errorf("%q is not a valid node name", n.Name)
-	case strings.Contains(n.User, ":"):
-		return n, fmt.Errorf("the BMC of %s has a password on the command line; use the prompt or --password-file", name)
-	case !conf.ValidHost(n.Address):
-		return n, fmt.Errorf("the BMC of %s has the invalid address %q", name, n.Address)
-	case !ValidCredential(n.User):
-		return n, fmt.Errorf("the BMC of %s has no valid user; add --bmc-user USER", name)
-	}
-	return n, nil
-}
-
-// ValidCredential reports whether a fence agent reads a user name or password unchanged from its input.
-func ValidCredential(text string) bool {
-	quoted := len(text) > 1 && text[0] == '"' && text[len(text)-1] == '"'
-	return text != "" && text == strings.TrimSpace(text) && !quoted && conf.ValidValue(text) && !strings.ContainsAny(text, "\t\r\n")
-}
-
-// BMC returns the address of the BMC, with its port if that is set.
-func (n Node) BMC() string {
-	if n.Port == "" {
-		return n.Address
-	}
-	return net.JoinHostPort(n.Address, n.Port)
-}
-
-func (n Node) sharesBMC(other Node) bool {
-	const ipmiPort = "623"
-	return strings.EqualFold(n.Address, other.Address) && cmp.Or(n.Port, ipmiPort) == cmp.Or(other.Port, ipmiPort)
-}
-
-// Device returns the attributes of the node's fence device, apart from its name and agent.
-func (n Node) Device() []conf.Attr {
-	list := attrs("ip", n.Address, "ipport", n.Port, "username", n.User, "password", n.Password, "lanplus", "1", "cipher", n.Cipher)
-	return slices.DeleteFunc(list, func(a conf.Attr) bool { return a.Value == "" })
-}
 
 func attrs(pairs ...string) (list []conf.Attr) {
 	for i := 0; i < len(pairs); i += 2 {
@@ -99,6 +26,11 @@ func CheckNames(name string, nodes []Node) (problems []string) {
 	if !clusterName.MatchString(name) {
 		problems = append(problems, fmt.Sprintf("%q is not a valid cluster name; use up to 15 letters, digits, dots, hyphens and underscores", name))
 	}
+	return append(problems, duplicates(nodes)...)
+}
+
+// duplicates reports the names and BMCs that occur twice.
+func duplicates(nodes []Node) (problems []string) {
 	for i, n := range nodes {
 		for _, earlier := range nodes[:i] {
 			if strings.EqualFold(n.Name, earlier.Name) {
@@ -151,17 +83,37 @@ func child(parent conf.Element, name string) conf.Element {
 	return parent.Add(name)
 }
 
-// addNode adds a node and its BMC.
+// addNode adds a node that its BMC fences, or else its watchdog.
 func addNode(root conf.Element, n Node, id int) {
+	fence := child(root, "clusternodes").Add("clusternode", attrs("name", n.Name, "nodeid", strconv.Itoa(id))...).Add("fence")
+	if n.HasBMC() {
+		addMethod(fence, "power", addBMCDevice(root, n, id))
+	} else {
+		name, _ := watchdogDevice(root).Attr("name")
+		addMethod(fence, "watchdog", name)
+	}
+}
+
+func addMethod(fence conf.Element, name, device string) conf.Element {
+	method := fence.Add("method", attrs("name", name)...)
+	method.Add("device", attrs("name", device)...)
+	return method
+}
+
+// addBMCDevice adds the <fencedevice> of a node's BMC, and returns its name.
+func addBMCDevice(root conf.Element, n Node, id int) string {
 	name := freeDeviceName(root, "bmc"+strconv.Itoa(id))
-	child(root, "fencedevices").Add("fencedevice", append(attrs("name", name, "agent", Agent), n.Device()...)...)
-	node := child(root, "clusternodes").Add("clusternode", attrs("name", n.Name, "nodeid", strconv.Itoa(id))...)
-	node.Add("fence").Add("method", attrs("name", "power")...).Add("device", attrs("name", name)...)
+	child(root, "fencedevices").Add("fencedevice", append(attrs("name", name, "agent", n.Agent()), n.Device()...)...)
+	return name
 }
 
 func freeDeviceName(root conf.Element, wanted string) string {
+	return freeName(child(root, "fencedevices"), "fencedevice", wanted)
+}
+
+func freeName(parent conf.Element, tag, wanted string) string {
 	for i, name := 2, wanted; ; i, name = i+1, fmt.Sprintf("%s-%d", wanted, i) {
-		if _, taken := child(root, "fencedevices").Find("fencedevice", "name", name); !taken {
+		if _, taken := parent.Find(tag, "name", name); !taken {
 			return name
 		}
 	}
@@ -177,7 +129,7 @@ func addWatchdogs(root conf.Element, nodes []conf.Element) {
 		}
 		name, _ := watchdogDevice(root).Attr("name")
 		if _, used := fence.All("method")[0].Find("device", "name", name); !used {
-			fence.Add("method", attrs("name", "watchdog")...).Add("device", attrs("name", name)...)
+			addMethod(fence, "watchdog", name)
 		}
 	}
 }
@@ -213,14 +165,8 @@ func WithNode(text []byte, c *conf.Config, n Node, witness string) ([]byte, erro
 		}
 		id = max(id, int(old.ID)+1)
 	}
-	for _, devices := range root.All("fencedevices") {
-		for _, d := range devices.All("fencedevice") {
-			var old Node
-			old.Address, _ = d.Attr(spelling(d, "ip"))
-			if old.Port, _ = d.Attr("ipport"); old.sharesBMC(n) {
-				return nil, fmt.Errorf("%s is already the address of a fence device", n.BMC())
-			}
-		}
+	if _, taken := n.DeviceIn(c.FenceDevices); taken {
+		return nil, errTaken(n)
 	}
 	addNode(root, n, id)
 	all, wasPair := nodes.All("clusternode"), c.TwoNode || c.HasWitness()
@@ -241,4 +187,8 @@ func WithNode(text []byte, c *conf.Config, n Node, witness string) ([]byte, erro
 	addWatchdogs(root, all)
 	editor.Bump()
 	return indented(editor), nil
+}
+
+func errTaken(n Node) error {
+	return fmt.Errorf("%s is already the address of a fence device", n.BMC())
 }

@@ -28,9 +28,12 @@ import (
 
 // Question asks a host to check itself.
 type Question struct {
-	Self  string   `json:",omitempty"` // the name of the host
-	Nodes []string // the names to resolve
-	Login []string // the nodes to log in to
+	Self     string   `json:",omitempty"` // the name of the host
+	Nodes    []string // the names to resolve
+	Login    []string // the nodes to log in to
+	Programs []string `json:",omitempty"` // that the host needs for fencing
+	// NeedsWatchdog is set for a host that only its watchdog will fence.
+	NeedsWatchdog bool `json:",omitempty"`
 	// Exchange replaces all other checks. Slow lookups would make the hosts miss each other's packets.
 	Exchange *Exchange
 	// Witness and Watchdog also replace the checks. Unlike them, they can change the host.
@@ -61,6 +64,7 @@ type Answer struct {
 	BMC       cluster.Identity `json:",omitzero"`
 	Diagnosis string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
 	Rejected  bool             `json:",omitempty"` // the cause is the user or the password
+	Unfit     bool             `json:",omitempty"` // the login works, but Diagnosis rules the BMC out
 }
 
 const (
@@ -85,18 +89,24 @@ func Examine(ctx context.Context, q Question) Answer {
 	case q.Trust != nil:
 		return trust(ctx, q.Trust)
 	case q.BMC != nil:
-		id, err := (&fence.Fencer{}).BMCIdentity(ctx, conf.FenceDevice{Agent: Agent, Attrs: q.BMC.Device()})
-		if err != nil && !errors.Is(err, fence.ErrCipher) {
-			return Answer{Diagnosis: err.Error(), Rejected: errors.Is(err, fence.ErrRejected)}
-		}
-		return Answer{BMC: id}
+		return askBMC(ctx, *q.BMC)
 	}
 	a := Answer{Addresses: map[string]netip.Addr{}}
 	identity := make(chan cluster.Identity)
 	go func() { identity <- (&fence.Fencer{}).HostIdentity(ctx) }()
-	for _, program := range []string{"cmand", "corosync", "virsh", Agent, "ipmitool"} {
+	for _, program := range []string{"cmand", "corosync", "virsh"} {
 		if _, err := exec.LookPath(program); err != nil {
 			a.Problems = append(a.Problems, program+" is not installed")
+		}
+	}
+	for _, program := range q.Programs {
+		if _, err := exec.LookPath(program); err != nil {
+			a.Problems = append(a.Problems, program+" is not installed; run "+fence.InstallCommand(program))
+		}
+	}
+	if q.NeedsWatchdog {
+		if err := checkWatchdog(ctx, ""); err != nil {
+			a.Problems = append(a.Problems, "without a BMC, it needs a watchdog device, but "+err.Error())
 		}
 	}
 	a.resolve(ctx, q.Nodes)
@@ -113,6 +123,21 @@ func Examine(ctx context.Context, q Question) Answer {
 		a.Problems = append(a.Problems, "cannot log in to "+strings.Join(keyless, ", ")+": "+MissingKeys)
 	}
 	a.Host = <-identity
+	return a
+}
+
+func askBMC(ctx context.Context, n Node) (a Answer) {
+	var err error
+	a.BMC, err = (&fence.Fencer{}).BMCIdentity(ctx, conf.FenceDevice{Agent: n.Agent(), Attrs: n.Device()})
+	switch {
+	case err == nil, errors.Is(err, fence.ErrCipher):
+	case errors.Is(err, fence.ErrCertificate):
+		a.Diagnosis = err.Error() + "; install its CA's certificate on all nodes, or add --ssl-insecure to accept any certificate"
+	case errors.Is(err, fence.ErrSeveralSystems):
+		a.Diagnosis, a.Unfit = err.Error()+"; see cluster-fencing(5)", true
+	default:
+		a.Diagnosis, a.Rejected = err.Error(), errors.Is(err, fence.ErrRejected)
+	}
 	return a
 }
 

@@ -156,7 +156,7 @@ func TestDocumentsShowTheRecommendedConfiguration(t *testing.T) {
 func TestParseNode(t *testing.T) {
 	for operand, want := range map[string]string{
 		"n1=10.0.0.1": "n1 fence 10.0.0.1", "n1=admin@bmc:6230": "n1 admin bmc:6230", "n1=fd00::1": "n1 fence fd00::1", "n1=[fd00::1]:7": "n1 fence [fd00::1]:7",
-		"n1": "lacks the address", "n1=": "invalid address", "=a": "valid node name", "n1=a:0": "invalid port", "n1=u:secret@a": "on the command line",
+		"n1": "n1  ", "n1=": "invalid address", "=a": "valid node name", "n1=a:0": "invalid port", "n1=u:secret@a": "on the command line",
 	} {
 		n, err := ParseNode(operand, "fence")
 		got := fmt.Sprint(n.Name, " ", n.User, " ", n.BMC())

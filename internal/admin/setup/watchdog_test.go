@@ -41,3 +41,33 @@ func TestLoadWatchdog(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckWatchdog(t *testing.T) {
+	for name, tc := range map[string]struct{ modprobe, holder, device, problem string }{
+		"softdog can be loaded": {modprobe: `[ "$*" = "-n softdog" ]`},
+		"no module":             {modprobe: "echo not found; exit 1", problem: "not found"},
+		"cmand has it":          {holder: watchdogProcess, device: WatchdogDevice},
+		"systemd has it":        {holder: "systemd", device: WatchdogDevice + "0", problem: "RuntimeWatchdogSec=0"},
+		"systemd has another":   {holder: "systemd", device: WatchdogDevice + "1"},
+		"a daemon has it":       {holder: "watchdog-mux", device: WatchdogDevice, problem: `"watchdog-mux" holds`},
+	} {
+		root := t.TempDir()
+		for _, dir := range []string{"/bin", "/dev", "/proc/7/fd"} {
+			os.MkdirAll(root+dir, 0o755)
+		}
+		os.WriteFile(root+"/bin/modprobe", []byte("#!/bin/sh\n"+tc.modprobe), 0o755)
+		t.Setenv("PATH", root+"/bin")
+		if tc.holder != "" {
+			os.WriteFile(root+WatchdogDevice, nil, 0o600)
+			os.WriteFile(root+"/proc/7/comm", []byte(tc.holder+"\n"), 0o600)
+			os.Symlink(tc.device, root+"/proc/7/fd/3")
+		}
+		err := checkWatchdog(t.Context(), root)
+		if (err == nil) != (tc.problem == "") || err != nil && !strings.Contains(err.Error(), tc.problem) {
+			t.Errorf("%s: %v; want %q", name, err, tc.problem)
+		}
+		if got := armed(root); got != (tc.holder == watchdogProcess) {
+			t.Errorf("%s: armed = %v", name, got)
+		}
+	}
+}

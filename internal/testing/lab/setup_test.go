@@ -161,7 +161,7 @@ const restartCmand = `[ "$*" != "restart cmand.service" ] || { pkill -KILL -x cm
 `
 
 // loadSoftdog replaces modprobe.
-const loadSoftdog = "#!/bin/sh\n[ \"$*\" = softdog ] && ln -f " + unloadedWatchdog + " " + WatchdogDevice + "\n"
+const loadSoftdog = "#!/bin/sh\n[ \"$*\" != '-n softdog' ] || exit 0\n[ \"$*\" = softdog ] && ln -f " + unloadedWatchdog + " " + WatchdogDevice + "\n"
 
 func (s *story) prepareSetup(t *testing.T) {
 	for _, h := range s.Hosts {

@@ -17,6 +17,19 @@ func defaultSettings(nodes, vms int, witness string) settings {
 	for i := range nodes {
 		list = append(list, setup.Node{Name: fmt.Sprint("node", i+1), Address: fmt.Sprint("192.0.2.", i+1), User: "fence", Password: "secret", Cipher: setup.Ciphers[0]})
 	}
+	return setupSettings(list, vms, witness)
+}
+
+// watchdogSettings returns the file of ccs --setup --no-bmc.
+func watchdogSettings(nodes, vms int) settings {
+	var list []setup.Node
+	for i := range nodes {
+		list = append(list, setup.Node{Name: fmt.Sprint("node", i+1)})
+	}
+	return setupSettings(list, vms, "/witness")
+}
+
+func setupSettings(list []setup.Node, vms int, witness string) settings {
 	set, err := givenSettings(string(setup.Recommended("sim", list, witness)))
 	if err != nil {
 		panic(err) // ccs --setup writes a setting that the simulation must learn
@@ -116,7 +129,17 @@ var (
 // these meet each other often. A fault may last until the end.
 func NewDefaults(seed uint64) *Schedule {
 	r := rand.New(rand.NewPCG(seed, 26<<32))
-	p := &Schedule{Seed: seed, settings: defaultSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3), pick(r, "/witness", "/witness", "/witness", "/witness", "/witness", ""))}
+	return fromPool(r, seed, defaultSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3), pick(r, "/witness", "/witness", "/witness", "/witness", "/witness", "")))
+}
+
+// NewWithoutBMCs is NewDefaults for the file of ccs --setup --no-bmc.
+func NewWithoutBMCs(seed uint64) *Schedule {
+	r := rand.New(rand.NewPCG(seed, 99<<32))
+	return fromPool(r, seed, watchdogSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3)))
+}
+
+func fromPool(r *rand.Rand, seed uint64, set settings) *Schedule {
+	p := &Schedule{Seed: seed, settings: set}
 	draw := func(from []kind, n int) []kind {
 		from = slices.DeleteFunc(slices.Clone(from), func(k kind) bool { return strings.HasPrefix(k.begin, "witness") && !p.settings.hasWitness() })
 		r.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
