@@ -26,6 +26,7 @@ type criterion struct {
 const (
 	shortDefaults = "defaults"
 	fullDefaults  = "defaults-full"
+	withoutBMCs   = "no-bmc"
 )
 
 // releaseBatch has 1,200 short schedules and 200 full ones, so that a round that ends early has both.
@@ -136,7 +137,7 @@ func (c criterion) schedule(f failedSeed) *Schedule {
 }
 
 func onDefaults(generator string) bool {
-	return generator == shortDefaults || generator == fullDefaults
+	return generator == shortDefaults || generator == fullDefaults || generator == withoutBMCs
 }
 
 // safetyChecks guard against a second copy, lost data and a needless power-off.
