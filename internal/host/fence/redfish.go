@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strings"
 	"time"
+	"unicode"
 
 	"fangnetz/internal/model/conf"
 )
@@ -113,6 +114,18 @@ func (r *redfish) onlySystem(ctx context.Context) (string, error) {
 	return systems.Members[0].Path, nil
 }
 
+// latin1 encodes credentials as the agent's HTTP library does, so that a BMC accepts both logins or neither.
+func latin1(text string) string {
+	var encoded []byte
+	for _, r := range text {
+		if r > unicode.MaxLatin1 {
+			return text // the agent cannot send it
+		}
+		encoded = append(encoded, byte(r))
+	}
+	return string(encoded)
+}
+
 func (r *redfish) get(ctx context.Context, path string) (found redfishResource, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+r.host+path, nil)
 	if err != nil || !strings.HasPrefix(path, "/") {
@@ -120,7 +133,7 @@ func (r *redfish) get(ctx context.Context, path string) (found redfishResource, 
 	}
 	request.Header.Set("Accept", "application/json")
 	request.Header.Set("OData-Version", "4.0")
-	request.SetBasicAuth(r.user, r.password)
+	request.SetBasicAuth(latin1(r.user), latin1(r.password))
 	reply, err := r.client.Do(request)
 	if unverified, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return found, fmt.Errorf("%w (%v)", ErrCertificate, unverified.Err)

@@ -24,7 +24,7 @@ func redfishService(t *testing.T, resources map[string]string) (address string, 
 			logins.Add(1)
 		}
 		switch text := resources[r.URL.Path]; {
-		case password != "secret":
+		case password != "s\xe9cret":
 			w.WriteHeader(http.StatusUnauthorized)
 		case text == "":
 			http.NotFound(w, r)
@@ -42,7 +42,7 @@ func redfishService(t *testing.T, resources map[string]string) (address string, 
 
 func redfishDevice(address string, attrs ...string) conf.FenceDevice {
 	d := conf.FenceDevice{Name: "bmc", Agent: "fence_redfish"}
-	for _, text := range append([]string{"ip=" + address, "username=fence", "password=secret", "ssl_insecure=1"}, attrs...) {
+	for _, text := range append([]string{"ip=" + address, "username=fence", "password=sécret", "ssl_insecure=1"}, attrs...) {
 		key, value, _ := strings.Cut(text, "=")
 		d.Attrs = append(d.Attrs, conf.Attr{Key: key, Value: value})
 	}
