@@ -104,6 +104,9 @@ func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
 		if direct.Unfit {
 			return bmcAnswer{problem: "cannot be used: " + direct.Diagnosis}
 		}
+		if direct.WrongCipher && n.Cipher != ciphers[len(ciphers)-1] {
+			continue
+		}
 		out, err := h.script(ctx, statusScript(n.Agent()), input)
 		last := strings.LastIndexByte(out, '\n') + 1
 		switch {

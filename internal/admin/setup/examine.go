@@ -58,13 +58,14 @@ type Answer struct {
 	Loaded  bool           `json:",omitempty"` // softdog has been loaded
 	Armed   bool           `json:",omitempty"` // cmand uses the watchdog device
 
-	Keys      Keys             `json:",omitzero"`
-	Mixed     []string         `json:",omitempty"` // describes the nodes that are in another network
-	Host      cluster.Identity `json:",omitzero"`
-	BMC       cluster.Identity `json:",omitzero"`
-	Diagnosis string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
-	Rejected  bool             `json:",omitempty"` // the cause is the user or the password
-	Unfit     bool             `json:",omitempty"` // the login works, but Diagnosis rules the BMC out
+	Keys        Keys             `json:",omitzero"`
+	Mixed       []string         `json:",omitempty"` // describes the nodes that are in another network
+	Host        cluster.Identity `json:",omitzero"`
+	BMC         cluster.Identity `json:",omitzero"`
+	Diagnosis   string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
+	Rejected    bool             `json:",omitempty"` // the cause is the user or the password
+	WrongCipher bool             `json:",omitempty"`
+	Unfit       bool             `json:",omitempty"` // the login works, but Diagnosis rules the BMC out
 }
 
 const (
@@ -130,7 +131,9 @@ func askBMC(ctx context.Context, n Node) (a Answer) {
 	var err error
 	a.BMC, err = (&fence.Fencer{}).BMCIdentity(ctx, conf.FenceDevice{Agent: n.Agent(), Attrs: n.Device()})
 	switch {
-	case err == nil, errors.Is(err, fence.ErrCipher):
+	case err == nil:
+	case errors.Is(err, fence.ErrCipher):
+		a.WrongCipher = true
 	case errors.Is(err, fence.ErrCertificate):
 		a.Diagnosis = err.Error() + "; install its CA's certificate on all nodes, or add --ssl-insecure to accept any certificate"
 	case errors.Is(err, fence.ErrSeveralSystems):
