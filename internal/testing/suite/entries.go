@@ -50,6 +50,8 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("container reboot three", "bookworm", "-containers -hosts=3 "+documents+"reboot.md"),
 		stockEntry("container reboot pair", "bookworm", "-containers "+documents+"reboot.md"),
 		stockEntry("vm tutorial bookworm", "bookworm", tutorial),
+		stockEntry("container trial", "bookworm", "-containers -watchdog -hosts=3 "+documents+"beforetry.md "+trial),
+		stockEntry("vm trial", "bookworm", "-hosts=3 "+trial),
 		stockEntry("vm storage bookworm", "bookworm", documents+"storage.md"),
 		stockEntry("vm multipath", "bookworm", "-watchdog "+documents+"writer.md "+documents+"multipath.md"),
 		previousReleaseEntry("container upgrade", "-watchdog", "upgrade.md"),
@@ -131,6 +133,7 @@ const (
 	labDir    = "internal/testing/lab"
 	documents = labDir + "/vmtest/"
 	tutorial  = "docs/install.md " + documents + "after.md"
+	trial     = "docs/try.md " + documents + "aftertry.md"
 )
 
 // stockEntry follows documents on unmodified Debian hosts that have installed the package.
