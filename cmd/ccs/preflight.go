@@ -251,9 +251,12 @@ func ask(ctx context.Context, h *shellHost, q setup.Question) (a setup.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, setup.AnswerTime)
 	defer cancel()
 	question, err := json.Marshal(q)
-	out := ""
+	out, examiner := "", "ccs "+examineOption
+	if q.BMC != nil && q.BMC.Redfish {
+		examiner = "cmand " + setup.RedfishCommand
+	}
 	if err == nil {
-		out, err = h.shell(ctx, adminPath+"ccs "+examineOption, string(question))
+		out, err = h.shell(ctx, adminPath+examiner, string(question))
 	}
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &a)

@@ -144,7 +144,7 @@ func (r *rack) host(name string, lastRead *string) (host, error) {
 		switch has := func(text string) bool { return strings.Contains(script, text) }; {
 		case ctx.Err() != nil:
 			return "", ctx.Err()
-		case has(examineOption):
+		case has(examineOption), has(setup.RedfishCommand):
 			return r.examine(name, stdin)
 		case has(setup.IPMIAgent), has(setup.RedfishAgent):
 			return r.bmc(stdin), nil

@@ -90,7 +90,7 @@ func Examine(ctx context.Context, q Question) Answer {
 	case q.Trust != nil:
 		return trust(ctx, q.Trust)
 	case q.BMC != nil:
-		return askBMC(ctx, *q.BMC)
+		return AskBMC(ctx, &fence.Fencer{}, *q.BMC)
 	}
 	a := Answer{Addresses: map[string]netip.Addr{}}
 	identity := make(chan cluster.Identity)
@@ -127,9 +127,13 @@ func Examine(ctx context.Context, q Question) Answer {
 	return a
 }
 
-func askBMC(ctx context.Context, n Node) (a Answer) {
+// RedfishCommand is the hidden command of cmand that answers Question.BMC for Redfish. ccs has no HTTP client.
+const RedfishCommand = "examine-redfish"
+
+// AskBMC answers Question.BMC.
+func AskBMC(ctx context.Context, f *fence.Fencer, n Node) (a Answer) {
 	var err error
-	a.BMC, err = (&fence.Fencer{}).BMCIdentity(ctx, conf.FenceDevice{Agent: n.Agent(), Attrs: n.Device()})
+	a.BMC, err = f.BMCIdentity(ctx, conf.FenceDevice{Agent: n.Agent(), Attrs: n.Device()})
 	switch {
 	case err == nil:
 	case errors.Is(err, fence.ErrCipher):

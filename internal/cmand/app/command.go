@@ -51,7 +51,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		},
 		Commands: []*cli.Command{reloadCommand(&p, stdout), simulate.Command(stdout, stderr, misused), doctorCommand(&p, stdout), recordCommand(&p, stdout), arbiterSetupCommand(&p, stdout),
 			reportCommand(&p, stdout, stderr), storageCommand(&p, stdout), watchdogCommand(stderr), standInCommand(&p, stderr), qdiskdCommand(&p, stdout, stderr), probeCommand(&p, stdout), relayCommand(stdout),
-			hooksCommand(&p), guardCommand(&p, stdout), listenCommand(&p, stdout), routesCommand(stdout)},
+			hooksCommand(&p), guardCommand(&p, stdout), listenCommand(&p, stdout), routesCommand(stdout), redfishCommand(stdout)},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {

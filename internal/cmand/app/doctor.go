@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/admin/doctor"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/redfish"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 
@@ -189,7 +190,7 @@ func (v *visit) devices(ctx context.Context) {
 	if err != nil {
 		return // visit.collect reports this error
 	}
-	agents := &fence.Fencer{}
+	agents := &fence.Fencer{Redfish: redfish.LogIn}
 	for _, n := range c.Nodes {
 		for method := range n.Fence {
 			// Status fails only for an unknown method, and this method exists.

@@ -18,6 +18,7 @@ import (
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/redfish"
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/host/watchdog"
@@ -190,7 +191,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	}
 	mark := filepath.Join(p.stateDir, fence.UnfencedFile)
 	unfenced, _ := os.ReadFile(mark) // a missing file means that this node has not been unfenced
-	devices := &fence.Fencer{StateDir: p.stateDir, Local: me.ID}
+	devices := &fence.Fencer{StateDir: p.stateDir, Local: me.ID, Redfish: redfish.LogIn}
 	if err := devices.UpgradeKeys(b.conf); err != nil {
 		b.log.Warn("cannot save the fence_scsi key scheme", "err", err)
 	}

@@ -41,6 +41,9 @@ type Fencer struct {
 	KeyFile string
 	// Logins keeps the checks from locking the account of a BMC.
 	Logins Logins
+	// Redfish logs in to a Redfish service, and returns the UUID of its system. It is nil in the commands, which start
+	// faster without an HTTP client.
+	Redfish func(context.Context, RedfishLogin) (uuid string, err error)
 
 	known sync.Map // metadata cache: *Metadata, keyed by agent file
 	turns sync.Map // locks: chan struct{}, keyed by fencedevice name or by agent file; see Fencer.turn

@@ -63,14 +63,10 @@ func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*ipmiTime)
 	defer cancel()
-	if l.name() == "fence_redfish" {
-		err := f.logIn(ctx, d, func(password string) (err error) {
-			service := newRedfish(l, password)
-			defer service.client.CloseIdleConnections()
-			if !identify {
-				return service.logIn(ctx)
-			}
-			configured.UUID, err = service.systemUUID(ctx)
+	if l.name() == "fence_redfish" && f.Redfish != nil {
+		err := f.logIn(ctx, d, func(password string) error {
+			uuid, err := f.Redfish(ctx, l.redfishLogin(password, identify))
+			configured.UUID = parseGUID(uuid)
 			return err
 		})
 		return configured, err

@@ -1,4 +1,4 @@
-package fence
+package redfish
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/conf"
 )
 
@@ -49,7 +50,7 @@ func redfishDevice(address string, attrs ...string) conf.FenceDevice {
 	return d
 }
 
-func TestRedfishIdentity(t *testing.T) {
+func TestIdentity(t *testing.T) {
 	const uuid, two = "00112233445566778899aabbccddeeff", `{"Members": [{"@odata.id": "/s/1"}, {"@odata.id": "/s/2"}]}`
 	elsewhere, leaks := redfishService(t, nil)
 	for name, tc := range map[string]struct{ path, resource, attr, want string }{
@@ -68,7 +69,7 @@ func TestRedfishIdentity(t *testing.T) {
 		resources := map[string]string{"/redfish/v1": root, "/root": root, "/s": `{"Members": [{"@odata.id": "/s/1"}]}`, "/s/1": `{"UUID": "00112233-4455-6677-8899-AABBCCDDEEFF"}`}
 		resources[tc.path] = tc.resource
 		address, _ := redfishService(t, resources)
-		id, err := (&Fencer{}).BMCIdentity(t.Context(), redfishDevice(address, tc.attr))
+		id, err := (&fence.Fencer{Redfish: LogIn}).BMCIdentity(t.Context(), redfishDevice(address, tc.attr))
 		if got := fmt.Sprint("uuid ", id.UUID, " ", err); !strings.Contains(got, tc.want) {
 			t.Errorf("%s: %s; want %s", name, got, tc.want)
 		}
@@ -78,14 +79,14 @@ func TestRedfishIdentity(t *testing.T) {
 	}
 }
 
-func TestRedfishSparesThePassword(t *testing.T) {
+func TestSparesThePassword(t *testing.T) {
 	address, logins := redfishService(t, nil)
-	f := &Fencer{}
-	if _, err := f.BMCIdentity(t.Context(), redfishDevice(address, "ssl_insecure=0")); !errors.Is(err, ErrCertificate) || logins.Load() != 0 {
+	f := &fence.Fencer{Redfish: LogIn}
+	if _, err := f.BMCIdentity(t.Context(), redfishDevice(address, "ssl_insecure=0")); !errors.Is(err, fence.ErrCertificate) || logins.Load() != 0 {
 		t.Errorf("with an unknown certificate: %v, after %d logins", err, logins.Load())
 	}
 	for range 3 {
-		if err := f.checkLogin(Periodic(t.Context()), redfishDevice(address, "password=wrong")); !errors.Is(err, ErrRejected) || logins.Load() != 1 {
+		if _, err := f.BMCIdentity(fence.Periodic(t.Context()), redfishDevice(address, "password=wrong")); !errors.Is(err, fence.ErrRejected) || logins.Load() != 1 {
 			t.Errorf("with a wrong password: %v, after %d logins", err, logins.Load())
 		}
 	}
