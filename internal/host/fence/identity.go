@@ -52,7 +52,7 @@ func (f *Fencer) checkLogin(ctx context.Context, d conf.FenceDevice) error {
 // askBMC is BMCIdentity. Without `identify`, it only logs in.
 func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) (cluster.Identity, error) {
 	l := line{agent: d.Agent, attrs: d.Attrs}
-	get := func(names ...string) string { value, _ := l.value(names...); return value }
+	get := l.get
 	agent, address := slices.Index(ipmiAgents, strings.TrimPrefix(l.name(), "fence_")), get("ip", "ipaddr")
 	if sharedByBlades := get("target", "plug", "port") != ""; sharedByBlades && identify || address == "" {
 		return cluster.Identity{}, nil
@@ -97,7 +97,7 @@ func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) 
 
 // logIn calls `session` with the password of a device, unless that could lock the account.
 func (f *Fencer) logIn(ctx context.Context, d conf.FenceDevice, session func(password string) error) error {
-	get := func(names ...string) string { value, _ := line{attrs: d.Attrs}.value(names...); return value }
+	get := line{attrs: d.Attrs}.get
 	password := get("password", "passwd")
 	if len(password) > 1 && password[0] == '"' && strings.HasSuffix(password, `"`) { // the agent removes these quotes
 		password = password[1 : len(password)-1]

@@ -98,6 +98,12 @@ func (l line) value(names ...string) (string, bool) {
 	return "", false
 }
 
+// get is value for a parameter whose absence means the same as an empty value.
+func (l line) get(names ...string) string {
+	value, _ := l.value(names...)
+	return value
+}
+
 // isOn reports whether a boolean parameter is true, either explicitly or by the agent's default.
 func (l line) isOn(name string) bool {
 	p := l.meta.parameter(name)

@@ -29,14 +29,13 @@ type RedfishLogin struct {
 }
 
 func (l line) redfishLogin(password string, identify bool) RedfishLogin {
-	get := func(names ...string) string { value, _ := l.value(names...); return value }
-	host := get("ip", "ipaddr")
+	host := l.get("ip", "ipaddr")
 	if _, _, err := net.SplitHostPort(host); err != nil { // the agent also accepts ADDRESS:PORT
-		host = net.JoinHostPort(strings.Trim(host, "[]"), cmp.Or(get("ipport"), "443"))
+		host = net.JoinHostPort(strings.Trim(host, "[]"), cmp.Or(l.get("ipport"), "443"))
 	}
 	return RedfishLogin{
-		Host: host, User: get("username", "login"), Password: password,
-		Root: cmp.Or(get("redfish_uri", "redfish-uri"), "/redfish/v1"), System: get("systems_uri", "systems-uri"),
-		Insecure: conf.IsYes(get("ssl_insecure")), Identify: identify,
+		Host: host, User: l.get("username", "login"), Password: password,
+		Root: cmp.Or(l.get("redfish_uri", "redfish-uri"), "/redfish/v1"), System: l.get("systems_uri", "systems-uri"),
+		Insecure: conf.IsYes(l.get("ssl_insecure")), Identify: identify,
 	}
 }
