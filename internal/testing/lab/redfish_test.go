@@ -134,7 +134,7 @@ func TestRedfish(t *testing.T) {
 		run(t, host1, "clusvcadm", "--force-off", "vm:vm1")
 		must(t, host2.Enable(true))
 		began := time.Now()
-		t.Log(run(t, host1, "fence_check", "--prove", host2.ClusterName()))
+		run(t, host1, "fence_check", "--prove", host2.ClusterName())
 		p.awaitPowerOn(t, host2, began)
 	})
 }
