@@ -129,16 +129,18 @@ var (
 // these meet each other often. A fault may last until the end.
 func NewDefaults(seed uint64) *Schedule {
 	r := rand.New(rand.NewPCG(seed, 26<<32))
-	return fromPool(r, seed, defaultSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3), pick(r, "/witness", "/witness", "/witness", "/witness", "/witness", "")))
+	return fromPool(r, seed, defaultSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3), pick(r, "/witness", "/witness", "/witness", "/witness", "/witness", "")),
+		0, 0, 0, 20_000, 20_000, 60_000, 130_000, 230_000, 450_000)
 }
 
-// NewWithoutBMCs is NewDefaults for the file of ccs --setup --no-bmc.
+// NewWithoutBMCs is NewDefaults for the file of ccs --setup --no-bmc. Its faults last longer, because fencing takes minutes.
 func NewWithoutBMCs(seed uint64) *Schedule {
 	r := rand.New(rand.NewPCG(seed, 99<<32))
-	return fromPool(r, seed, watchdogSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3)))
+	return fromPool(r, seed, watchdogSettings(2+r.IntN(2), pick(r, 1, 1, 2, 3)), 20_000, 180_000, 210_000, 260_000, 450_000, 450_000)
 }
 
-func fromPool(r *rand.Rand, seed uint64, set settings) *Schedule {
+// fromPool heals the remaining faults one of `healDelays` after the last one has begun.
+func fromPool(r *rand.Rand, seed uint64, set settings, healDelays ...int64) *Schedule {
 	p := &Schedule{Seed: seed, settings: set}
 	draw := func(from []kind, n int) []kind {
 		from = slices.DeleteFunc(slices.Clone(from), func(k kind) bool { return strings.HasPrefix(k.begin, "witness") && !p.settings.hasWitness() })
@@ -170,7 +172,7 @@ func fromPool(r *rand.Rand, seed uint64, set settings) *Schedule {
 			p.addKind(g, pick(r, drawn...), at, pick[int64](r, 3000, 15_000, 30_000, 60_000, 150_000))
 		}
 	}
-	p.add(at+pick[int64](r, 0, 0, 0, 20_000, 20_000, 60_000, 130_000, 230_000, 450_000), "heal")
+	p.add(at+pick(r, healDelays...), "heal")
 	return p
 }
 

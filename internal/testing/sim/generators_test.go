@@ -28,7 +28,10 @@ var generators = []scheduleGenerator{
 		regexp.MustCompile(`quorum has not returned within outage_timeout`),
 		regexp.MustCompile(`shows changes that no member has`),
 	}},
-	{name: "no-bmc", schedule: NewWithoutBMCs, share: 6, reaches: []*regexp.Regexp{regexp.MustCompile(`quorum has not returned within outage_timeout`)}},
+	{name: "no-bmc", schedule: NewWithoutBMCs, share: 6, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`only its watchdog can fence it`),
+		regexp.MustCompile(`fence node. success`),
+	}},
 	{name: "random", schedule: New, share: 5},
 	{name: "keeping", schedule: NewKeeping, share: 4, reaches: []*regexp.Regexp{regexp.MustCompile(`keep running for outage_timeout`)}},
 	{name: "guests", schedule: NewGuests, share: 5, reaches: []*regexp.Regexp{
