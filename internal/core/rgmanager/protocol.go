@@ -17,6 +17,7 @@ const (
 	featureRequestedStop   = 15 // fault_fencing spares a node after a requested stop, is announced, and stops all <service>s first
 	featureStoredWait      = 15 // the state holds the cause and the deadline of a wait for fencing
 	featureMigrationTarget = 15 // the manager chooses the target of a migration that names none
+	featureRedfishUUID     = 15 // the UUID that a Redfish BMC reports can show that it belongs to another node
 	featureGrace           = 15 // with outage_timeout, the members ask a lost node's fence devices and the witness before they fence it
 	featureSlowWatchdog    = 15 // a watchdog device may take twice its timeout
 	featureSecondStop      = 15 // fault_fencing repeats a failed stop unless the storage hangs
