@@ -147,7 +147,7 @@ func (l *lister) quorumDevice() {
 	}
 	for i, h := range d.Disk.Heuristics {
 		if h.Misses > 0 {
-			add(HeuristicFails, fmt.Sprintf("heuristic %d of the quorum disk fails; the score is %d, and %d is required", i+1, d.Disk.Score, d.Disk.MinScore))
+			add(HeuristicFails, fmt.Sprintf("heuristic %d of the %s fails; the score is %d, and %d is required", i+1, d.Title(), d.Disk.Score, d.Disk.MinScore))
 		}
 	}
 }

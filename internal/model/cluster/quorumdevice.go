@@ -60,8 +60,13 @@ type HeuristicStatus struct {
 	Misses int  `json:"misses"` // consecutive failures
 }
 
-// Title returns "quorum disk" or "quorum arbiter", for use in messages.
-func (d *QuorumDevice) Title() string { return "quorum " + d.Kind }
+// Title returns "witness", "quorum disk" or "quorum arbiter", for use in messages.
+func (d *QuorumDevice) Title() string {
+	if d.Disk != nil && d.Disk.Witness {
+		return "witness"
+	}
+	return "quorum " + d.Kind
+}
 
 // InactiveOnDisk names the other members that have no heartbeat or too low a score on a quorum disk that works for
 // this node. Such a member may use a copy of the disk.

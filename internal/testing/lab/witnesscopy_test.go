@@ -28,7 +28,7 @@ func TestWitnessCopies(t *testing.T) {
 		time.Sleep(2 * p.conf.QuorumDisk.Timeout)
 		for _, h := range p.Hosts {
 			out := try(t, h, "clustat", "--check")
-			if out.Exit == 0 || !strings.Contains(out.Stdout, "quorum disk") {
+			if out.Exit == 0 || !strings.Contains(out.Stdout, "the witness") {
 				t.Errorf("clustat --check on %s does not warn about the witness: %+v", h.Name, out)
 			}
 		}
@@ -71,7 +71,7 @@ func TestWitnessCopies(t *testing.T) {
 			w.awaitWrite(t, witnessDeadline, time.Now(), nil)
 		}
 		p.place(t, p.host1, p.guests...)
-		if out := try(t, p.host1, "clustat", "--check"); strings.Contains(out.Stdout, "quorum disk") {
+		if out := try(t, p.host1, "clustat", "--check"); strings.Contains(out.Stdout, "the witness") {
 			t.Errorf("clustat --check still warns: %+v", out)
 		}
 	})
