@@ -2,7 +2,9 @@ package rgmanager
 
 import (
 	"fmt"
+	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -33,6 +35,9 @@ func (m *Manager) addJobHistory(s *service, j *job, r cluster.Result, owner clus
 	}
 	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.Summary(),
 		Failure: m.shownFailure(s, j.Began)}
+	if r == cluster.Success && j.foundRunning() { // the rating of the nodes has played no part
+		e.What, e.Reason = "adopt", "the service was already running"
+	}
 	if j.Request != nil {
 		e.By = j.Request.By
 	}
@@ -40,6 +45,12 @@ func (m *Manager) addJobHistory(s *service, j *job, r cluster.Result, owner clus
 		e.To = j.Node // the node where the job failed
 	}
 	m.addHistory(e)
+}
+
+// foundRunning reports whether an automatic start has found its service running.
+func (j *job) foundRunning() bool {
+	found := func(r reason.Reason) bool { return r.Code == whyFoundOn }
+	return j.Kind == start && j.Request == nil && slices.ContainsFunc(j.Why.Parts(), found)
 }
 
 // what returns the name under which the job appears in the history.
