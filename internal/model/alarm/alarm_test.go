@@ -83,3 +83,17 @@ func TestMissingDataEndsNoAlarm(t *testing.T) {
 		}
 	}
 }
+
+func TestLostQuorumExplainsOfflinePeers(t *testing.T) {
+	if got := alarm.List(alarmtest.With(alarm.NoQuorum, alarm.NodeOffline)); len(got) != 1 || got[0].Code != alarm.NoQuorum {
+		t.Errorf("the alarms are %+v; want no_quorum only", got)
+	}
+}
+
+func TestWitnessIsNoQuorumDisk(t *testing.T) {
+	f := alarmtest.With(alarm.DeviceOffline)
+	f.Status.Device.Disk.Witness = true
+	if got := alarm.List(f)[0].Text; got != "the witness /w does not vote" {
+		t.Errorf("the text is %q", got)
+	}
+}

@@ -35,7 +35,7 @@ func (l *lister) quorum() {
 	if !l.Quorate {
 		why := cmp.Or(l.Waiting, local.Problem)
 		if a := l.add(NoQuorum, local.Name, "this node has no quorum: "+why); why != "" {
-			a.Action = "No service starts until then."
+			a.Action = "No service starts on this node until it has quorum."
 		}
 	}
 	if l.Manager.ServiceRefusal == cluster.TryAgain {
@@ -63,7 +63,7 @@ func (l *lister) nodes() {
 		}
 		if a != nil {
 			joining := l.Manager.MemberRefusal == cluster.NoQuorum // this node does not know the members yet
-			a.Explained = m.Online && (!l.Quorate || joining && !m.Local)
+			a.Explained = !l.Quorate || m.Online && joining && !m.Local
 			a.plannedIf(l.awayByPlan(m.ID))
 		}
 	}
