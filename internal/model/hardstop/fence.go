@@ -1,0 +1,55 @@
+package hardstop
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Fence adds the stops that the history entry of a successful fencing implies, and returns them. `eviction` is why
+// the members have evicted the node before, or "".
+func (l *Ledger) Fence(e cluster.Entry, eviction string, now int64) (stops []Stop) {
+	s := Stop{Node: e.To, NodeName: e.NodeName, Cause: fenceCause(e), Noticed: now, Since: e.Ended, Seen: e.Ended}
+	s.Reason = cmp.Or(eviction, s.Reason)
+	services := l.Running(e.To)
+	var lastSight int64
+	for _, name := range services {
+		lastSight = max(lastSight, cmp.Or(l.Runs[name].LostAt, now))
+	}
+	if lastSight != 0 && lastSight < s.At-together.Milliseconds() { // the quorum has formed long after the failure
+		s.At = lastSight
+	}
+	for _, name := range services {
+		of := s
+		of.Service = name
+		stops = append(stops, l.End(of))
+	}
+	s, _ = l.Add(s)
+	return append(stops, s)
+}
+
+var fenceDevice = regexp.MustCompile(`^(?:(.*); )?(?:method "[^"]*", )?device "([^"]*)"(?:, agent (\S+))?$`)
+
+func fenceCause(e cluster.Entry) Cause {
+	c := Cause{Kind: Fenced, At: e.Began, FencedAt: e.Ended, Reason: e.Reason}
+	device := fenceDevice.FindStringSubmatch(e.Reason)
+	if device != nil {
+		c.Reason = device[1]
+	}
+	switch {
+	case e.FencedBy() == "override":
+		c.Means = "by the acknowledgement of " + e.By
+		c.Reason = strings.TrimPrefix(strings.TrimPrefix(e.Reason, "overridden"), ": ")
+	case e.By != "":
+		c.Means, c.Reason, c.Requested = "on the request of "+e.By, "", true
+	case device == nil:
+	case device[3] == "fence_watchdog":
+		c.Means = "by its watchdog"
+	default:
+		c.Means = strings.TrimSuffix(fmt.Sprintf("through %s (%s)", device[2], device[3]), " ()")
+	}
+	return c
+}

@@ -1,0 +1,72 @@
+package hardstop
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Members that reply to each other's reports stop only if the order of two reports does not matter.
+func TestMergeConverges(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 32))
+	report := func() Stop {
+		s := Stop{Service: "vm:a", Node: 1, Since: r.Int64N(3), Seen: 3 + r.Int64N(3), Noticed: r.Int64N(3), Told: []string{"mail", "chat"}[:r.IntN(3)],
+			Cause: Cause{Kind: precedence[r.IntN(4)], At: r.Int64N(2), Requested: r.IntN(2) == 0, Reason: "ab"[r.IntN(2):]}}
+		if s.RestartedOn = cluster.NodeID(r.IntN(3)); s.RestartedOn != 0 {
+			s.RestartedAt = r.Int64N(2)
+		}
+		return s
+	}
+	for range 1000 {
+		var one, other Ledger
+		a, b := report(), report()
+		one.Add(a)
+		other.Add(b)
+		merged, isNew, _ := one.Receive(b)
+		if _, _, reply := other.Receive(merged); isNew || reply || !reflect.DeepEqual(one.Stops, other.Stops) {
+			t.Fatalf("%+v and %+v give %+v and %+v", a, b, one.Stops, other.Stops)
+		}
+	}
+}
+
+func TestRunsInOneMillisecondStayApart(t *testing.T) {
+	var l Ledger
+	for range 2 {
+		l.Follow(slices.Values([]Placement{{Service: "vm:a", On: 1, MayBeOn: cluster.NodeIDs{1}}}), 5, 5)
+		l.End(Stop{Service: "vm:a", Node: 1})
+		l.Follow(slices.Values([]Placement{{Service: "vm:a"}}), 5, 5)
+	}
+	if len(l.Stops) != 2 || l.Stops[0].RestartedOn != 1 || l.Stops[1].RestartedOn != 0 {
+		t.Errorf("the stops are %+v; want two, of which the first was restarted", l.Stops)
+	}
+}
+
+func TestAccountOfAFencing(t *testing.T) {
+	style := Style{Clock: func(t time.Time) string { return t.UTC().Format("05") }, Node: cluster.NodeID.String,
+		List: func(names []string) string { return strings.Join(names, ", ") }}
+	for _, c := range []struct{ by, reason, eviction, want string }{
+		{"", `lost; method "m", device "bmc", agent fence_x`, "", "n1 failed at 01, and was fenced at 09 through bmc (fence_x): lost."},
+		{"", `lost; method "m", device "w", agent fence_watchdog`, "a fault", "n1 failed at 01, and was fenced at 09 by its watchdog: a fault."},
+		{"", "it has no storage", "", "n1 failed at 01, and was fenced at 09: it has no storage."},
+		{"root@n2", "overridden: lost", "", "n1 failed at 01, and was fenced at 09 by the acknowledgement of root@n2: lost."},
+		{"root@n2 (fence_node)", "lost", "", "n1 was fenced at 09 on the request of root@n2 (fence_node)."},
+	} {
+		var l Ledger
+		l.Follow(slices.Values([]Placement{{Service: "vm:a", On: 1}, {Service: "vm:b", On: 1}, {Service: "vm:c", On: 2}}), 500, 500)
+		l.Fence(cluster.Entry{Began: 1000, Ended: 9000, By: c.by, To: 1, NodeName: "n1", Reason: c.reason}, c.eviction, 9000)
+		l.Follow(slices.Values([]Placement{{Service: "vm:a", On: 2}}), 12_000, 12_000)
+		events := Events(l.Stops)
+		if len(events) != 1 {
+			t.Fatalf("the events are %+v; want one", events)
+		}
+		got := append(events[0].Outcomes(style), events[0].Text(style))
+		if want := []string{"Not restarted: vm:b.", "Restarted on 2 by 12: vm:a.", c.want}; !slices.Equal(got, want) {
+			t.Errorf("the account is %q; want %q", got, want)
+		}
+	}
+}
