@@ -15,6 +15,9 @@ type StopContext struct {
 	Elsewhere bool
 }
 
+// CauseRequested is the StopContext.Cause of clusvcadm --force-off.
+const CauseRequested = "an administrator has asked for it"
+
 func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 	m := c.replica.Manager()
 	if m == nil || m.Services[a.Service] == nil {
@@ -24,7 +27,7 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 	switch job := m.Services[a.Service].Job; {
 	case !a.Hard:
 	case a.Forced:
-		about.Cause = "an administrator has asked for it"
+		about.Cause = CauseRequested
 	case a.Guarded && job != nil:
 		about.Cause = job.Why.String()
 	case m.FabricFenced(c.local):

@@ -2,10 +2,12 @@ package rgmanager
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/hardstop"
 )
 
 // addHistory adds an entry to the history on every node. The entry ends at the current time, which is also the
@@ -92,5 +94,21 @@ func (e Noted) String() string {
 func (m *Manager) noted(ev Noted) {
 	if m.addHistory(ev.Entry); ev.ID != "" {
 		m.do(Reply{On: ev.Entry.From, ID: ev.ID})
+	}
+}
+
+// Placements returns where each service runs, for the account of hard stops. It is meaningful only with quorum.
+func (m *Manager) Placements() iter.Seq[hardstop.Placement] {
+	return func(yield func(hardstop.Placement) bool) {
+		for _, s := range m.order {
+			p := hardstop.Placement{Service: s.name, MayBeOn: s.MayRun, Busy: s.Job != nil && s.Job.Kind != locateOnly}
+			runs := s.State == cluster.Started || s.State == cluster.Stopping
+			if runs && s.MayRun.Has(s.Owner) && m.hasReportedService(s, s.Owner) {
+				p.On = s.Owner
+			}
+			if !yield(p) {
+				return
+			}
+		}
 	}
 }
