@@ -29,6 +29,8 @@ func routes() []route {
 		{"GET", wire.EventsPath, wire.Inspect, 0, serveEvents},
 		{"GET", wire.MemberPath, wire.Inspect, 0, serveMembership},
 		{"GET", wire.PastPath, wire.Inspect, 0, serveHistory},
+		{"GET", wire.HardStopsPath, wire.Inspect, 0, inspecting(serveHardStops)},
+		{"POST", wire.DeliveriesPath, wire.Configure, wire.MaxConfig, inspecting(serveDelivery)},
 		{"GET", wire.SuitsPath, wire.Inspect, 0, serveCandidates},
 		{"GET", wire.ProtectionPath, wire.Inspect, 0, inspecting(serveProtection)},
 		{"GET", wire.DisksPath, wire.Inspect, 0, inspecting(serveDisks)},

@@ -19,6 +19,10 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	case local.Send:
 		d.send(ctx, e.Data)
 	case local.Applied:
+		d.hardStops.noteEvent(e.Event)
+		if b, ok := e.Event.(rgmanager.Broken); ok && d.conf().Service(b.Service) != nil {
+			d.verifyRuns(ctx, *d.conf().Service(b.Service))
+		}
 		if _, routine := e.Event.(rgmanager.LoadSampled); routine {
 			d.statusChanged() // the protection report stays valid
 			break
@@ -56,6 +60,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 			e.Entry.NodeName = n.Name
 		}
 		d.history.add(e.Entry)
+		d.hardStops.noteEntry(e.Entry)
 	case rgmanager.Note:
 		d.note(ctx, e)
 	case rgmanager.Reply:

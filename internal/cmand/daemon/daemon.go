@@ -279,6 +279,8 @@ type Daemon struct {
 	protection protectionCache
 	alarms     alarmFacts
 	history    *history
+	hardStops  *hardStops
+	deliveries deliveries
 
 	files sync.WaitGroup // goroutines that write files or apply a configuration, and may hang on a disk
 }
@@ -336,6 +338,7 @@ func New(o Options, config string) *Daemon {
 	d.healthChecks.replacements = d.replacements
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
+	d.hardStops, d.deliveries = openHardStops(l, &o, d.history), deliveries{}
 	if o.Sizer != nil {
 		d.executor.meter = &meter{Sizer: o.Sizer}
 	}
@@ -393,6 +396,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.watch(inner) })
 	d.files.Go(func() { d.begun(inner) })
 	d.files.Go(func() { d.history.keep(inner) })
+	d.files.Go(func() { d.hardStops.keep(inner) })
+	d.wg.Go(func() { d.hardStops.share(inner) })
 	d.wg.Go(func() { d.feed(inner) })
 	d.wg.Go(func() { d.reportWatchdogKills(inner) })
 	d.wg.Go(func() { d.watchRing(inner) })
@@ -435,6 +440,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.destroyAll(err)
 	}
 	d.files.Go(d.history.flush)
+	d.files.Go(func() { d.hardStops.flush(errors.Is(err, local.ErrLeft)) })
 	ends(&d.files, filesTime)
 	if errors.Is(err, local.ErrLeft) {
 		d.left()

@@ -53,6 +53,7 @@ func (d *Daemon) loop(ctx context.Context) error {
 				return err
 			}
 		}
+		d.hardStops.follow()
 		now := time.Now()
 		late := now.Sub(began)
 		d.late.add(now, late)
@@ -106,7 +107,10 @@ func (d *Daemon) watch(ctx context.Context) {
 		if !ev.FilesOnly {
 			d.remeasure()
 		}
-		d.runOnLoop(ctx, func() []local.Effect { return d.core.Changed(time.Now(), ev) })
+		d.runOnLoop(ctx, func() []local.Effect {
+			d.followGuests(ctx, ev)
+			return d.core.Changed(time.Now(), ev)
+		})
 	})
 	if err != nil && ctx.Err() == nil {
 		d.log.Error("cannot watch the hypervisor; relying on status checks", "err", err)

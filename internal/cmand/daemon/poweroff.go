@@ -1,13 +1,16 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -23,17 +26,17 @@ func withPowerOffCause(ctx context.Context, cause string) context.Context {
 	return context.WithValue(ctx, powerOffCause{}, cause)
 }
 
-// ReportPowerOff logs a forced power-off, and adds it to the history of every member. `failure` is the reason why
+// ReportPowerOff logs a forced power-off, and adds it to the hard stops and to every member's history. `failure` is the reason why
 // the graceful shutdown failed, or nil if none was tried. An exiting daemon can write only its own history.
 func (d *Daemon) ReportPowerOff(ctx context.Context, service string, failure error) {
 	cause, _ := ctx.Value(powerOffCause{}).(string)
-	switch {
-	case failure != nil:
+	if failure != nil {
 		cause = failure.Error()
-	case d.powerOffRecorded(service):
+	}
+	cause = cmp.Or(cause, "the VM was started outside cluster control")
+	d.hardStops.destroyed(strings.TrimPrefix(service, "vm:"), hardstop.Cause{At: now(), Reason: cause, Requested: cause == local.CauseRequested})
+	if failure == nil && d.powerOffRecorded(service) {
 		return
-	case cause == "":
-		cause = "the VM was started outside cluster control"
 	}
 	d.log.Warn("forced power-off of a VM that did not shut down gracefully", "service", service, "err", cause)
 	select {
@@ -95,8 +98,9 @@ func (d *Daemon) takeKills(ctx context.Context) {
 	defer d.takingKills.Unlock()
 	for _, k := range d.o.WatchdogKills() {
 		d.query(ctx, func() { d.core.Killed("vm:" + k.VM) })
-		d.addPowerOffHistory(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) +
-			", because this node had no quorum, or cmand or corosync did not respond"})
+		const because = ", because this node had no quorum, or cmand or corosync did not respond"
+		d.hardStops.destroyed(k.VM, hardstop.Cause{At: k.At.UnixMilli(), Reason: "the watchdog process killed the VM" + because})
+		d.addPowerOffHistory(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) + because})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/hardstop"
 )
 
 // unreplicated is a message between daemons that bypasses the replicated state machine. A daemon that joins later
@@ -40,6 +41,8 @@ type unreplicated struct {
 	KeyFound     *keyFound            `json:",omitempty"`
 	Login        *fence.Login         `json:",omitempty"`
 	PowerOff     *powerOff            `json:",omitempty"`
+	HardStops    []hardstop.Stop      `json:",omitempty"`
+	Delivery     *deliveryStep        `json:",omitempty"`
 }
 
 // removal announces that the sender is leaving permanently, so that its votes should no longer be expected.
@@ -69,6 +72,8 @@ type answer struct {
 	Devices   []rgmanager.Replacement `json:",omitempty"` // answers unreplicated.Replacement
 	HasData   bool                    `json:",omitempty"` // qualifies Problem: nothing uses the target of a disk move, but it has data
 	Problem   string                  `json:",omitempty"` // why the request failed
+
+	verdict wire.Verdict // answers unreplicated.Delivery; each member works it out itself
 }
 
 // awaited is a question that this node has sent and that is still unanswered.
@@ -165,6 +170,12 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	if p := what.PowerOff; p != nil {
 		d.addPowerOffHistory(a.From, *p)
 	}
+	if what.HardStops != nil && a.From != d.self {
+		d.hardStops.receive(what.HardStops)
+	}
+	if step := what.Delivery; step != nil {
+		d.receiveDelivery(a.From, *step)
+	}
 	d.receiveKeyMessage(ctx, a.From, what)
 }
 
@@ -180,6 +191,7 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	d.departed(ctx, v)
 	d.keyViewed(v)
 	d.auditViewed()
+	d.hardStops.greet(v)
 	d.monitor.YieldFenceDevices()
 }
 

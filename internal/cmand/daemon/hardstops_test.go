@@ -1,0 +1,199 @@
+package daemon_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/hardstop"
+	"fangnetz/internal/testing/daemontest"
+)
+
+// stopsOfA returns the hard stops of vm:a that a node knows, oldest first.
+func stopsOfA(t *testing.T, c *daemontest.Cluster, id cluster.NodeID) []hardstop.Stop {
+	stops, _ := c.Node(id).HardStops(t.Context())
+	stops = slices.DeleteFunc(stops, func(s hardstop.Stop) bool { return s.Service != "vm:a" })
+	slices.SortFunc(stops, func(a, b hardstop.Stop) int { return int(a.Since - b.Since) })
+	return stops
+}
+
+// wantStops checks that each running node has the same account of vm:a.
+func wantStops(t *testing.T, c *daemontest.Cluster, want ...string) {
+	t.Helper()
+	for id := cluster.NodeID(1); id <= 3; id++ {
+		if c.Node(id) == nil {
+			continue
+		}
+		var got []string
+		for _, s := range stopsOfA(t, c, id) {
+			if got = append(got, fmt.Sprint(s.Kind, " on ", s.Node)); s.RestartedOn == 0 {
+				t.Errorf("node %d knows of no restart after %+v", id, s)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("node %d has the stops %q; want %q", id, got, want)
+		}
+	}
+}
+
+func leaveAndStart(c *daemontest.Cluster, ids ...cluster.NodeID) {
+	for _, id := range ids {
+		c.Node(id).Leave()
+	}
+	for _, id := range ids {
+		<-c.Node(id).Ended()
+		c.PowerOff(id)
+	}
+	c.Start(ids...)
+}
+
+func powerCycle(c *daemontest.Cluster, off []cluster.NodeID, on ...cluster.NodeID) {
+	for _, id := range off {
+		c.PowerOff(id)
+	}
+	c.Pass(time.Hour / 20)
+	c.Start(on...)
+}
+
+// endings are the ways in which a run of vm:a can end. Each returns the kind of its stop, or "" if it is no hard one.
+var endings = []struct {
+	name string
+	end  func(t *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind
+}{
+	{"its host fails", func(_ *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		powerCycle(c, []cluster.NodeID{owner}, owner)
+		return hardstop.Fenced
+	}},
+	{"its host returns before it is fenced", func(_ *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		c.World.Break(owner, true)
+		powerCycle(c, []cluster.NodeID{owner}, owner)
+		c.Pass(time.Second)
+		c.World.Break(owner, false)
+		return hardstop.HostDown
+	}},
+	{"all hosts lose power", func(_ *testing.T, c *daemontest.Cluster, _ cluster.NodeID) hardstop.Kind {
+		powerCycle(c, []cluster.NodeID{1, 2, 3}, 1, 2, 3)
+		return hardstop.HostDown
+	}},
+	{"all lose power, and its host returns late", func(t *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		failed := time.Now()
+		powerCycle(c, []cluster.NodeID{1, 2, 3}, cluster.NodeIDs{1, 2, 3}.Without(owner)...)
+		c.Pass(3 * time.Minute)
+		stops := stopsOfA(t, c, owner%3+1)
+		if len(stops) == 0 || failed.Sub(time.UnixMilli(stops[len(stops)-1].At)).Abs() > time.Minute {
+			t.Errorf("without the owner, the stops are %+v; want one at %v", stops, failed.UnixMilli())
+		}
+		c.Start(owner)
+		return hardstop.Fenced
+	}},
+	{"QEMU crashes", func(_ *testing.T, c *daemontest.Cluster, _ cluster.NodeID) hardstop.Kind {
+		c.World.Kill("a")
+		return hardstop.Died
+	}},
+	{"its shutdown times out", func(t *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		c.Node(owner).ReportPowerOff(t.Context(), "vm:a", errors.New("the guest did not shut down"))
+		act(t, c, owner, wire.Action{Verb: cluster.Restart, Service: "vm:a"}, cluster.Success)
+		return hardstop.Destroyed
+	}},
+	{"it is relocated", func(t *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		act(t, c, owner, wire.Action{Verb: cluster.Relocate, Service: "vm:a", Target: owner%3 + 1}, cluster.Success)
+		return ""
+	}},
+	{"it migrates, and its former host fails", func(t *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		act(t, c, owner, wire.Action{Verb: cluster.Migrate, Service: "vm:a", Target: owner%3 + 1}, cluster.Success)
+		c.Pass(2 * time.Second)
+		powerCycle(c, []cluster.NodeID{owner}, owner)
+		return ""
+	}},
+	{"its cmand is killed", func(_ *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		c.Kill(owner)
+		c.Start(owner)
+		return ""
+	}},
+	{"its host reboots", func(_ *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		leaveAndStart(c, owner)
+		return ""
+	}},
+	{"all hosts reboot", func(_ *testing.T, c *daemontest.Cluster, _ cluster.NodeID) hardstop.Kind {
+		leaveAndStart(c, 1, 2, 3)
+		return ""
+	}},
+}
+
+// TestHardStopsAreToldOnce is I32: after any series of events, every member knows each hard stop once, and no other.
+func TestHardStopsAreToldOnce(t *testing.T) {
+	for seed := range uint64(3) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+				var want []string
+				for _, i := range rand.New(rand.NewPCG(seed, 32)).Perm(len(endings)) {
+					t.Log(endings[i].name)
+					owner := c.Service(1, "vm:a").Owner
+					if kind := endings[i].end(t, c, owner); kind != "" {
+						want = append(want, fmt.Sprint(kind, " on ", owner))
+					}
+					c.Pass(time.Minute)
+					wantStops(t, c, want...)
+				}
+			})
+		})
+	}
+}
+
+func TestPowerFailureIsInEveryHistory(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		powerCycle(c, []cluster.NodeID{1, 2, 3}, 1, 2, 3)
+		c.Pass(time.Minute)
+		for id := cluster.NodeID(1); id <= 3; id++ {
+			entries, _ := c.Node(id).History(t.Context(), "vm:a")
+			entries = slices.DeleteFunc(entries, func(e cluster.Entry) bool { return e.What != "destroy" })
+			if len(entries) != 1 || !strings.Contains(entries[0].Reason, "went down without a shutdown") {
+				t.Errorf("the power-offs on node %d are %+v; want one", id, entries)
+			}
+		}
+	})
+}
+
+func TestOneMemberDelivers(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		c.World.Kill("a")
+		c.Pass(time.Minute)
+		for i, step := range []struct {
+			on   cluster.NodeID
+			step wire.DeliveryStep
+			at   int64
+			want wire.Verdict
+		}{
+			{1, wire.StepClaim, 10, wire.VerdictSend},
+			{2, wire.StepClaim, 10, wire.VerdictWait},
+			{1, wire.StepFailed, 20, ""},
+			{3, wire.StepClaim, 10, wire.VerdictSend},
+			{3, "", 0, ""}, // the holder fails
+			{2, wire.StepClaim, 10, wire.VerdictSend},
+			{2, wire.StepSent, 20, ""},
+			{1, wire.StepClaim, 10, wire.VerdictSent},
+			{1, wire.StepClaim, 30, wire.VerdictSend}, // the alarm has returned
+		} {
+			if step.step == "" {
+				c.PowerOff(step.on)
+				c.Pass(time.Second)
+				continue
+			}
+			d := wire.Delivery{Step: step.step, Script: "mail", Subject: "s", At: step.at, Stops: stopsOfA(t, c, step.on)[:1]}
+			if got, err := c.Node(step.on).Deliver(t.Context(), d); err != nil || got.Verdict != step.want {
+				t.Errorf("step %d = %q, %v; want %q", i, got.Verdict, err, step.want)
+			}
+		}
+		c.Start(3)
+		c.Pass(time.Minute)
+		if told := stopsOfA(t, c, 3)[0].Told; !slices.Equal(told, []string{"mail"}) {
+			t.Errorf("the node that was away has told = %q; want mail", told)
+		}
+	})
+}
