@@ -3,7 +3,6 @@ package luci
 import (
 	"context"
 	"maps"
-	"reflect"
 	"slices"
 
 	"fangnetz/internal/api/wire"
@@ -50,8 +49,8 @@ func (p *picture) since(s cluster.Service) int64 {
 		}
 	}
 	for _, f := range p.failovers {
-		if f.fence.To == s.LastOwner {
-			at = max(at, f.fence.Began/1000)
+		if f.OfHost() && f.Node() == s.LastOwner {
+			at = max(at, f.At/1000)
 		}
 	}
 	return at
@@ -78,10 +77,10 @@ func (f *feed) followArrivals(ctx context.Context) {
 			wait.Sleep(ctx, pulse)
 			continue
 		}
-		failovers := failoversIn(past)
+		f.readFailovers(ctx)
 		f.mu.Lock()
-		if next := f.arrivals.with(past); !maps.Equal(next, f.arrivals) || !reflect.DeepEqual(failovers, f.failovers) {
-			f.arrivals, f.failovers = next, failovers
+		if next := f.arrivals.with(past); !maps.Equal(next, f.arrivals) {
+			f.arrivals = next
 			f.notify()
 		}
 		f.mu.Unlock()

@@ -2,6 +2,7 @@ package luci
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/alarmtest"
 )
 
@@ -70,4 +72,26 @@ func TestStatusTellsOfAFailover(t *testing.T) {
 	await("Check its power")
 	c.Start(3)
 	await("It has rejoined")
+}
+
+func TestStatusTellsOfOtherHardStops(t *testing.T) {
+	now := time.Now()
+	stop := func(service string, node cluster.NodeID, c hardstop.Cause) hardstop.Stop {
+		c.At = now.UnixMilli()
+		return hardstop.Stop{Service: service, Node: node, NodeName: "n" + node.String(), Cause: c, Noticed: c.At}
+	}
+	f := alarmtest.Healthy()
+	p := picture{received: now, Protection: f.Report, failovers: hardstop.Events([]hardstop.Stop{
+		stop("vm:a", 1, hardstop.Cause{Kind: hardstop.HostDown}), stop("vm:b", 2, hardstop.Cause{Kind: hardstop.HostDown}),
+		stop("vm:c", 1, hardstop.Cause{Kind: hardstop.Died, Reason: "the QEMU process died"}),
+		stop("vm:d", 1, hardstop.Cause{Kind: hardstop.Destroyed, Requested: true})})}
+	p.Status = f.Status
+	got := banners(p, now, "")
+	if len(got) != 2 || !containsAll(fmt.Sprint(got), []string{"n1, n2 went down without a shutdown", "Not restarted: vm:a, vm:b.", "vm:c was switched off hard on n1", "QEMU"}) {
+		t.Errorf("the banners are %+v", got)
+	}
+	p.received = now.Add(hardstop.Recent)
+	if got := banners(p, p.received, ""); len(got) > 0 {
+		t.Errorf("three days later, the banners are %+v", got)
+	}
 }

@@ -67,6 +67,7 @@ func (f *feed) run(ctx context.Context) {
 	wg.Go(func() { f.followProtection(ctx) })
 	wg.Go(func() { f.followUsage(ctx) })
 	wg.Go(func() { f.followArrivals(ctx) })
+	wg.Go(func() { f.followFailovers(ctx) })
 	wg.Wait()
 }
 
