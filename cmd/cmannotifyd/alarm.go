@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -14,10 +15,11 @@ type observer struct {
 	seen      bool // facts has had a status
 	incidents incidents
 	alarms    alarm.Tracker
+	also      func(alarm.Facts, time.Time) // receives the same facts as `alarms`
 }
 
-func newObserver() *observer {
-	return &observer{incidents: incidents{open: map[string]*incident{}}, alarms: alarm.Tracker{}}
+func newObserver(also func(alarm.Facts, time.Time)) *observer {
+	return &observer{incidents: incidents{open: map[string]*incident{}}, alarms: alarm.Tracker{}, also: also}
 }
 
 // statusChanged takes a status from cmand's event stream.
@@ -33,7 +35,7 @@ func (o *observer) statusChanged(st cluster.Status, left bool, now time.Time) []
 		o.facts.NoStatus = "it has been stopped"
 	}
 	o.incidents.observe(st, now)
-	o.alarms.Observe(o.facts, now)
+	o.observe(now)
 	return o.withAlarms(events, routine, now)
 }
 
@@ -42,8 +44,13 @@ func (o *observer) polled(f alarm.Facts, now time.Time) {
 	o.facts.Report, o.facts.NoReport, o.facts.NoStatus = f.Report, f.NoReport, f.NoStatus
 	o.facts.Status.Manager.ServiceRefusal = f.Status.Manager.ServiceRefusal // it changes without an event
 	if o.seen || f.NoStatus != "" {
-		o.alarms.Observe(o.facts, now)
+		o.observe(now)
 	}
+}
+
+func (o *observer) observe(now time.Time) {
+	o.alarms.Observe(o.facts, now)
+	o.also(o.facts, now)
 }
 
 // due returns the events whose delay has passed.
@@ -58,19 +65,10 @@ func (o *observer) withAlarms(events []event, routine bool, now time.Time) []eve
 	}
 	early := func(c alarm.Change) bool { return (c.Ended || !c.Planned() && !routine) && carrier(c) >= 0 }
 	for _, c := range o.alarms.Due(now, early) {
-		state, text := "raised", c.Text
-		if c.Ended {
-			state, text = "resolved", "resolved - "+c.Text
-		}
-		i := carrier(c)
-		if i < 0 {
-			i, events = len(events), append(events, event{kind: "alarm", text: text, quorum: quorumOf(o.facts.Status),
-				environment: map[string]string{"STATE": state, "NODE": c.Node, "SERVICE": c.Service}})
-		}
-		env := events[i].environment
-		env["ALARM"], env["CODE"], env["SUBJECT"], env["SEVERITY"] = state, string(c.Code), c.Subject, c.Severity.String()
-		if !c.Ended {
-			env["ACTION"], env["COMMAND"] = c.Action, c.Command
+		if i := carrier(c); i >= 0 {
+			maps.Copy(events[i].environment, alarmVariables(c))
+		} else {
+			events = append(events, alarmEvent(c, o.facts.Status))
 		}
 	}
 	return events

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -10,18 +11,30 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/alarmtest"
 )
 
-// mailbox runs an observer with the shipped mail script.
+// alone is the cmand of the only member that runs cmannotifyd.
+type alone struct{}
+
+func (alone) HardStops(context.Context) ([]hardstop.Stop, error) { return nil, nil }
+
+func (alone) Deliver(context.Context, wire.Delivery) (wire.DeliveryAnswer, error) {
+	return wire.DeliveryAnswer{Verdict: wire.VerdictSend}, nil
+}
+
+// mailbox runs an observer and a courier with the shipped mail script.
 type mailbox struct {
 	*observer
-	t   *testing.T
-	d   *daemon
-	dir string
-	now time.Time
+	messages *courier
+	t        *testing.T
+	d        *daemon
+	dir      string
+	now      time.Time
 }
 
 func newMailbox(t *testing.T) *mailbox {
@@ -33,8 +46,17 @@ func newMailbox(t *testing.T) *mailbox {
 	write(t, dir+"/alert/mail", string(script), 0o755)
 	write(t, dir+"/bin/mail", "#!/bin/sh\n[ -z \"$NO_RELAY\" ] && { echo \"Subject: $2\"; cat; } >>"+dir+"/mail\n", 0o755)
 	t.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH"))
-	d := &daemon{dirs: scriptDirs{dir + "/none", dir + "/alert"}, log: slog.New(slog.DiscardHandler), limit: time.Minute, output: os.Stderr}
-	return &mailbox{newObserver(), t, d, dir, time.Now()}
+	d := &daemon{dirs: scriptDirs{dir + "/none", dir + "/alert"}, log: slog.New(slog.DiscardHandler), limit: time.Minute, output: os.Stderr,
+		outboxFile: dir + "/outbox"}
+	m := &mailbox{t: t, d: d, dir: dir, now: time.Now()}
+	m.restart()
+	return m
+}
+
+func (m *mailbox) restart() {
+	m.messages = m.d.newCourier(alone{})
+	m.messages.clock = func() time.Time { return m.now }
+	m.observer = newObserver(m.messages.observe)
 }
 
 // show lets a state last for some time, and returns its events.
@@ -46,6 +68,7 @@ func (m *mailbox) show(f alarm.Facts, lasts time.Duration) []event {
 	for _, ev := range events {
 		m.d.notify(m.t.Context(), ev)
 	}
+	m.messages.round(m.t.Context())
 	return events
 }
 
@@ -69,7 +92,10 @@ func TestEveryAlarm(t *testing.T) {
 			}
 			m.show(f, a.Delay)
 			if a.Severity != alarm.Notice {
-				m.want(line+"raised", a.Action)
+				m.want(line+"raised", a.Text, a.Action, "Cluster pair, ")
+				if openAtStart {
+					m.restart()
+				}
 				m.show(f, time.Hour)
 				m.show(alarmtest.Healthy(), time.Minute)
 				m.want(line + "resolved")
@@ -90,6 +116,16 @@ func TestReleasedEventsCarryTheirAlarms(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestBriefAbsenceSendsNoMail(t *testing.T) {
+	m := newMailbox(t)
+	for _, code := range []alarm.Code{alarm.NodeOffline, alarm.NoQuorum} {
+		m.show(alarmtest.Healthy(), time.Hour)
+		m.show(alarmtest.With(code), time.Minute)
+	}
+	m.show(alarmtest.Healthy(), time.Hour)
+	m.want()
 }
 
 func TestPlannedWorkSendsNoMail(t *testing.T) {

@@ -17,7 +17,7 @@ const pollInterval = 15 * time.Second
 const backlog = 1000
 
 // follow queues an event for each change, until ctx is done. A separate goroutine runs the scripts for the events,
-// one at a time.
+// one at a time, and another delivers the messages.
 func (d *daemon) follow(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -30,8 +30,10 @@ func (d *daemon) follow(ctx context.Context) {
 			d.notify(ctx, ev)
 		}
 	})
+	messages := d.newCourier(d.client)
+	wg.Go(func() { messages.serve(ctx) })
 	var queue []event
-	for o, tick := newObserver(), time.Tick(time.Second); ctx.Err() == nil; {
+	for o, tick := newObserver(messages.observe), time.Tick(time.Second); ctx.Err() == nil; {
 		var idle chan<- event
 		var first event
 		if len(queue) > 0 {

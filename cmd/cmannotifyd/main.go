@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -45,7 +46,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	d := &daemon{client: wire.New(""), dirs: scriptDirs{"/etc/cluster/cman-notify.d", "/etc/cluster/alert.d"},
-		log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
+		outboxFile: "/var/lib/cmand/messages.json", log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
 	test := false
 	for opt, err := range getopt.Parse(args[1:], letters, "test") {
 		switch {
@@ -89,4 +90,7 @@ type daemon struct {
 	output *os.File      // receives the scripts' output if debug is set
 	limit  time.Duration // timeout for one script
 	pause  time.Duration // delay before reconnecting to cmand
+
+	outboxFile string
+	running    sync.Mutex // held while a script runs that takes events
 }

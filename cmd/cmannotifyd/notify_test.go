@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/testing/wiretest"
@@ -79,7 +80,7 @@ func TestScriptsAreRun(t *testing.T) {
 	write(t, dir+"/alert/all", "#!/bin/sh\necho \"$ALERT: $ALERT_TEXT\" >>"+output+"\n", 0o755)
 	var log bytes.Buffer
 	d := &daemon{client: wire.New(""), dirs: scriptDirs{dir + "/cman", dir + "/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)),
-		limit: 3 * time.Second, pause: time.Millisecond}
+		outboxFile: dir + "/outbox", limit: 3 * time.Second, pause: time.Millisecond}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan bool)
 	go func() { d.follow(ctx); close(ended) }()
@@ -159,13 +160,10 @@ func TestOptionsAreTheSameEverywhere(t *testing.T) {
 	}
 }
 
-// The examples that are installed do what they say: with a mail program that writes to a
-// file, and curl before a web server.
-func TestExamples(t *testing.T) {
+// TestWebhook runs the example with curl and a web server.
+func TestWebhook(t *testing.T) {
 	prereq.Programs(t, "curl")
 	dir := t.TempDir()
-	write(t, dir+"/bin/mail", "#!/bin/sh\n{ echo \"to $3: $2\"; cat; } >>"+dir+"/mailed\n", 0o755)
-	t.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH"))
 	posted := make(chan map[string]string, 2)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var got map[string]string
@@ -182,14 +180,10 @@ func TestExamples(t *testing.T) {
 	now := before
 	now.Fencing = []cluster.Fencing{{Node: 2, Attempts: 1, LastError: `no "route"`}}
 	now.Services = []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 2}}
-	o := newObserver()
+	o := newObserver(func(alarm.Facts, time.Time) {})
 	o.statusChanged(before, false, time.Now())
 	for _, ev := range o.statusChanged(now, false, time.Now()) {
 		d.notify(t.Context(), ev)
-	}
-	mailed, _ := os.ReadFile(dir + "/mailed")
-	if want := "to root: cluster: fencing node2 failed (attempt 1)\nfencing node2 failed (attempt 1): no \"route\"\n"; !strings.HasPrefix(string(mailed), want) {
-		t.Errorf("mailed %q; want %q", mailed, want)
 	}
 	if len(posted) != 2 {
 		t.Fatalf("%d messages posted; want 2\n%s", len(posted), &log)

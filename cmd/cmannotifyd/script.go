@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -61,7 +63,7 @@ func (d *daemon) notify(ctx context.Context, ev event) {
 
 // variables returns the environment of the alert.d scripts.
 func (d *daemon) variables(ev event) []string {
-	environment := []string{"ALERT=" + ev.kind, "ALERT_TEXT=" + ev.text, "ALERT_QUORUM=" + ev.quorum}
+	environment := []string{"ALERT=" + ev.kind, "ALERT_TEXT=" + strings.ReplaceAll(ev.text, "\x00", ""), "ALERT_QUORUM=" + ev.quorum}
 	members := map[string]string{"alert": ev.kind, "text": ev.text, "quorum": ev.quorum}
 	for key, value := range ev.environment {
 		environment = append(environment, "ALERT_"+key+"="+value)
@@ -80,13 +82,57 @@ func (d *daemon) all(ctx context.Context, dir string, environment []string) {
 		d.log.Error("cannot read the script directory", "err", err)
 	}
 	for _, path := range paths {
-		if d.debug {
-			d.log.Info("starting", "script", path)
+		if dir != d.dirs.cman && takesMessages(path) {
+			continue
 		}
-		if err := d.execute(ctx, path, environment); err != nil {
+		if err := d.start(ctx, path, environment, true); err != nil {
 			d.log.Warn("a script has failed", "script", path, "err", err)
 		}
 	}
+}
+
+// start runs a script. One that takes events waits for the others of its kind.
+func (d *daemon) start(ctx context.Context, path string, environment []string, takesEvents bool) error {
+	if takesEvents {
+		d.running.Lock()
+		defer d.running.Unlock()
+	}
+	if d.debug {
+		d.log.Info("starting", "script", path)
+	}
+	return d.execute(ctx, path, environment)
+}
+
+// script is a recipient of the messages about hard stops.
+type script struct {
+	name          string // relative to alert.d, which identifies it on all members
+	takesMessages bool   // it also gets those about alarms, and no events
+}
+
+// recipients lists the scripts for messages.
+func (d *daemon) recipients() (all []script) {
+	for _, dir := range []string{"", "alarm", "hardstop"} {
+		paths, _ := scripts(filepath.Join(d.dirs.alert, dir)) // daemon.all logs the error
+		for _, path := range paths {
+			all = append(all, script{filepath.Join(dir, filepath.Base(path)), takesMessages(path)})
+		}
+	}
+	return all
+}
+
+func (d *daemon) runScript(ctx context.Context, s script, ev event) error {
+	return d.start(ctx, filepath.Join(d.dirs.alert, s.name), d.variables(ev), !s.takesMessages)
+}
+
+// takesMessages reports whether a script asks for messages in place of events, by a line near its beginning.
+func takesMessages(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, 4096)) // a script that cannot be read fails when it runs
+	return bytes.Contains(head, []byte("\n# cmannotifyd: messages\n"))
 }
 
 // execute runs one script. If it is still running after d.limit, it is killed together with its child

@@ -12,6 +12,15 @@ import (
 type Change struct {
 	Alarm
 	Ended bool
+	Since time.Time // when Ended or the delay last changed
+}
+
+// Wait returns how long a notification waits after Since.
+func (c Change) Wait() time.Duration {
+	if c.Ended {
+		return IncidentDelay
+	}
+	return c.Alarm.Wait()
 }
 
 // Tracker turns a series of Facts into one beginning and one end of each alarm. Its key is Alarm.Key.
@@ -19,8 +28,7 @@ type Tracker map[string]*tracked
 
 type tracked struct {
 	Change
-	since    time.Time // when Change.Ended or the delay last changed
-	reported bool      // the beginning has been reported
+	reported bool // the beginning has been reported
 }
 
 // Observe takes new facts.
@@ -39,12 +47,12 @@ func (t Tracker) Observe(f Facts, now time.Time) {
 	}
 	for key, a := range current {
 		if t[key] == nil {
-			t[key] = &tracked{since: now}
+			t[key] = &tracked{Change: Change{Since: now}}
 		}
 		if t[key].Delay != a.Delay {
-			t[key].since = now
+			t[key].Since = now
 		}
-		t[key].Change = Change{Alarm: a}
+		t[key].Alarm, t[key].Ended = a, false
 	}
 	for key, open := range t {
 		switch _, listed := current[key]; {
@@ -54,20 +62,26 @@ func (t Tracker) Observe(f Facts, now time.Time) {
 		case remains[key] || !f.wouldShow(open.Alarm):
 			open.Ended = false
 		case !open.Ended:
-			open.Ended, open.since = true, now
+			open.Ended, open.Since = true, now
 		}
 	}
 }
 
 // Due returns the changes that have lasted long enough. A change for which `early` holds does not wait.
-func (t Tracker) Due(now time.Time, early func(Change) bool) (due []Change) {
+func (t Tracker) Due(now time.Time, early func(Change) bool) []Change {
+	return t.DueAfter(now, func(c Change) time.Duration {
+		if early(c) {
+			return 0
+		}
+		return c.Wait()
+	})
+}
+
+// DueAfter is Due with the caller's delays.
+func (t Tracker) DueAfter(now time.Time, wait func(Change) time.Duration) (due []Change) {
 	for _, key := range slices.Sorted(maps.Keys(t)) {
 		open := t[key]
-		wait := open.Wait()
-		if open.Ended {
-			wait = IncidentDelay
-		}
-		if news := open.Ended == open.reported; !news || now.Sub(open.since) < wait && !early(open.Change) {
+		if news := open.Ended == open.reported; !news || now.Sub(open.Since) < wait(open.Change) {
 			continue
 		}
 		if due, open.reported = append(due, open.Change), true; open.Ended {
@@ -75,6 +89,24 @@ func (t Tracker) Due(now time.Time, early func(Change) bool) (due []Change) {
 		}
 	}
 	return due
+}
+
+// Reported returns the alarms whose beginning has been due, and whose end has not.
+func (t Tracker) Reported() (all []Alarm) {
+	for _, key := range slices.Sorted(maps.Keys(t)) {
+		if t[key].reported {
+			all = append(all, t[key].Alarm)
+		}
+	}
+	return all
+}
+
+// Resume takes an alarm that an earlier Tracker has reported. Of its Kind, only the code and the severity are used.
+func (t Tracker) Resume(a Alarm) {
+	severity := a.Severity
+	a.Kind = kindOf(a.Code)
+	a.Severity = severity
+	t[a.Key()] = &tracked{Change: Change{Alarm: a}, reported: true}
 }
 
 // wouldShow reports whether the facts would show an alarm if it still applied. Missing data ends no alarm.

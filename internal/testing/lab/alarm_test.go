@@ -3,6 +3,8 @@ package lab
 import (
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,22 +63,34 @@ scrape_configs: [{job_name: cluster, static_configs: [{targets: ["%s:9664", "%s:
 		return "promtool query instant http://127.0.0.1:9090 '" + expr + "' | sed 's/ @.*//'"
 	}
 	awaitExactly(t, p.host1, query("sum(up)"), "{} => 2\n")
-	alerts, mail := query("count by (code, alertstate) (ALERTS)"), ""
+	alerts, want := query("count by (code, alertstate) (ALERTS)"), []string{}
+	awaitMails := func(t *testing.T, senders int, line string) {
+		want = append(want, slices.Repeat([]string{line}, senders)...)
+		eventually(t, 5*time.Minute, "the mails of both hosts", func() string {
+			first, _ := p.host1.ReadFile("/root/mail")
+			second, _ := p.host2.ReadFile("/root/mail")
+			if got := slices.Sorted(strings.Lines(first + second)); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+				return fmt.Sprintf("%q; want %q", got, want)
+			}
+			return ""
+		})
+	}
 	password := "echo %s >/root/secret && ccs -i --change bmc2 --password-file /root/secret"
-	for _, c := range []struct{ code, fault, repair string }{
-		{"fence_device", fmt.Sprintf(password, "wrong"), fmt.Sprintf(password, PowerPassword)},
-		{"quorum_device_fault", "rm " + p.witness, "ccs --setwitness " + SharedDir},
+	for _, c := range []struct {
+		code, fault, repair string
+		senders             int // each node judges its own access to the witness
+	}{
+		{"fence_device", fmt.Sprintf(password, "wrong"), fmt.Sprintf(password, PowerPassword), 1},
+		{"quorum_device_fault", "rm " + p.witness, "ccs --setwitness " + SharedDir, 2},
 	} {
 		p.step(t, c.code, func(t *testing.T) {
 			shell(t, p.host1, c.fault)
 			awaitExactly(t, p.host1, alerts, fmt.Sprintf("{alertstate=\"firing\", code=%q} => 1\n", c.code))
-			mail += "Alarm " + c.code + " (warning): raised\n"
-			awaitExactly(t, p.host1, "cat /root/mail", mail)
+			awaitMails(t, c.senders, "Alarm "+c.code+" (warning): raised\n")
 			wantFailure(t, p.host2, "clustat --check", "WARNING")
 			shell(t, p.host1, c.repair)
 			awaitExactly(t, p.host1, alerts, "\n")
-			mail += "Alarm " + c.code + " (warning): resolved\n"
-			awaitExactly(t, p.host1, "cat /root/mail", mail)
+			awaitMails(t, c.senders, "Alarm "+c.code+" (warning): resolved\n")
 		})
 	}
 }
@@ -98,11 +112,13 @@ func TestPlannedWorkIsQuiet(t *testing.T) {
 		p.bringUp(t, h)
 	}
 	awaitOutput(t, p.host2, `"step": "done"`, 2, "clustat", "--json")
-	awaitExactly(t, p.host2, "cat /root/mail", "")
+	for _, h := range p.Hosts {
+		awaitExactly(t, h, "cat /root/mail", "")
+	}
 	must(t, p.host2.PowerOff())
 	p.guests[0].awaitWrite(t, witnessDeadline, time.Now(), p.host1)
 	p.bringUp(t, p.host2)
-	awaitExactly(t, p.host1, "sed 's/ (.*)//' /root/mail", "Alarm node_offline: raised\nAlarm node_offline: resolved\n")
+	awaitExactly(t, p.host1, "sed 's/ (.*)//' /root/mail", "Alarm hard_stop: occurred\n")
 }
 
 // TestLinksAndGuestChecks has the faults that cmand itself must follow.
