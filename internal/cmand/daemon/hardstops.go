@@ -54,7 +54,7 @@ type hardStops struct {
 	members   cluster.NodeIDs
 	evictions map[cluster.NodeID]string // why fault_fencing has evicted a node that is not fenced yet
 
-	saving sync.Mutex // held by hardStops.save
+	saving chan struct{} // full while hardStops.save runs
 
 	mu     sync.Mutex
 	ledger hardstop.Ledger
@@ -65,7 +65,7 @@ type hardStops struct {
 // openHardStops reads the ledger, and accounts for the guests that have ended with the host's previous boot.
 func openHardStops(l *link, o *Options, past *history) *hardStops {
 	h := &hardStops{link: l, o: o, history: past, config: l.conf(), evictions: map[cluster.NodeID]string{},
-		unsaved: make(chan struct{}, 1), unsent: make(chan struct{}, 1)}
+		unsaved: make(chan struct{}, 1), unsent: make(chan struct{}, 1), saving: make(chan struct{}, 1)}
 	stored, alive, err := readLedger(h.path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.log.Warn("cannot read which guests were running; a failure of this host may go unreported", "file", h.path(), "err", err)
@@ -304,8 +304,8 @@ func (h *hardStops) flush(left bool) {
 }
 
 func (h *hardStops) save() error {
-	h.saving.Lock()
-	defer h.saving.Unlock()
+	h.saving <- struct{}{}
+	defer func() { <-h.saving }()
 	h.mu.Lock()
 	stored := storedLedger{ledgerFormat, h.config.Name, h.o.Self.BootID, h.ledger.Clone()}
 	h.mu.Unlock()
