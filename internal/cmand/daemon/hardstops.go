@@ -47,6 +47,8 @@ type hardStops struct {
 	history *history
 	unsaved chan struct{} // signaled when the file is out of date
 	unsent  chan struct{} // signaled when `news` has grown
+	// wentDown is the last sign of life of this host's previous boot, if that has ended without a shutdown.
+	wentDown int64
 
 	// The loop owns these fields.
 	followDue bool
@@ -80,6 +82,7 @@ func openHardStops(l *link, o *Options, past *history) *hardStops {
 	}
 	// A host that has shut down gracefully may have left guests to libvirt, as in maintenance mode.
 	if o.Self.Unclean {
+		h.wentDown = alive
 		for _, service := range h.ledger.Running(h.self) {
 			h.noteHostDown(h.end(service, hardstop.Cause{Kind: hardstop.HostDown, At: alive}))
 		}
@@ -108,12 +111,10 @@ func readLedger(path string) (stored storedLedger, alive int64, _ error) {
 	return stored, info.ModTime().UnixMilli(), err
 }
 
-// noteHostDown adds a history entry for the one kind of stop that no other entry shows.
+// noteHostDown adds a history entry for a stop that no member has seen.
 func (h *hardStops) noteHostDown(s hardstop.Stop) {
-	if s.Kind == hardstop.HostDown && s.IsRecent(time.Now()) {
-		h.history.add(cluster.Entry{Began: now(), Ended: now(), Service: s.Service, What: "destroy", From: s.Node,
-			Reason: "switched off hard: " + s.NodeName + " went down without a shutdown shortly after " + time.UnixMilli(s.At).Format(time.DateTime)})
-	}
+	h.history.add(cluster.Entry{Began: now(), Ended: now(), Service: s.Service, What: "destroy", From: s.Node,
+		Reason: "switched off hard: " + s.NodeName + " went down without a shutdown shortly after " + time.UnixMilli(s.At).Format(time.DateTime)})
 }
 
 // end records the end of a run on this node. The caller holds h.mu, or is the only goroutine.
@@ -162,7 +163,12 @@ func (h *hardStops) noteEntry(e cluster.Entry) {
 	case e.What == "fence" && e.Result == cluster.Success:
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.publish(h.ledger.Fence(e, h.evictions[e.To], now())...)
+		for _, s := range h.ledger.Fence(e, h.evictions[e.To], now()) {
+			h.publish(s)
+			if s.Service != "" && s.At <= h.wentDown { // this host went down too, so the history has nothing about the failure
+				h.noteHostDown(s)
+			}
+		}
 		delete(h.evictions, e.To)
 	}
 }
@@ -214,7 +220,7 @@ func (h *hardStops) receive(stops []hardstop.Stop) {
 	defer h.mu.Unlock()
 	for _, s := range stops {
 		merged, isNew, reply := h.ledger.Receive(s)
-		if isNew {
+		if isNew && merged.Kind == hardstop.HostDown {
 			h.noteHostDown(merged)
 		}
 		if reply {

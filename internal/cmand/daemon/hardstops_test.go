@@ -13,6 +13,7 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/daemontest"
+	"fangnetz/internal/testing/prereq"
 )
 
 // stopsOfA returns the hard stops of vm:a that a node knows, oldest first.
@@ -57,7 +58,7 @@ func powerCycle(c *daemontest.Cluster, off []cluster.NodeID, on ...cluster.NodeI
 	for _, id := range off {
 		c.PowerOff(id)
 	}
-	c.Pass(time.Hour / 20)
+	c.Pass(3 * time.Minute)
 	c.Start(on...)
 }
 
@@ -128,7 +129,7 @@ var endings = []struct {
 
 // TestHardStopsAreToldOnce is I32: after any series of events, every member knows each hard stop once, and no other.
 func TestHardStopsAreToldOnce(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range prereq.ByTier[uint64](2, 100) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
 				var want []string
@@ -147,17 +148,23 @@ func TestHardStopsAreToldOnce(t *testing.T) {
 }
 
 func TestPowerFailureIsInEveryHistory(t *testing.T) {
-	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
-		powerCycle(c, []cluster.NodeID{1, 2, 3}, 1, 2, 3)
-		c.Pass(time.Minute)
-		for id := cluster.NodeID(1); id <= 3; id++ {
-			entries, _ := c.Node(id).History(t.Context(), "vm:a")
-			entries = slices.DeleteFunc(entries, func(e cluster.Entry) bool { return e.What != "destroy" })
-			if len(entries) != 1 || !strings.Contains(entries[0].Reason, "went down without a shutdown") {
-				t.Errorf("the power-offs on node %d are %+v; want one", id, entries)
+	for _, ownerReturns := range []bool{true, false} {
+		bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+			back := cluster.NodeIDs{1, 2, 3}
+			if !ownerReturns {
+				back = back.Without(c.Service(1, "vm:a").Owner)
 			}
-		}
-	})
+			powerCycle(c, []cluster.NodeID{1, 2, 3}, back...)
+			c.Pass(2 * time.Minute)
+			for _, id := range back {
+				entries, _ := c.Node(id).History(t.Context(), "vm:a")
+				entries = slices.DeleteFunc(entries, func(e cluster.Entry) bool { return e.What != "destroy" })
+				if len(entries) != 1 || !strings.Contains(entries[0].Reason, "went down without a shutdown") {
+					t.Errorf("with the nodes %v, the power-offs on node %d are %+v; want one", back, id, entries)
+				}
+			}
+		})
+	}
 }
 
 func TestOneMemberDelivers(t *testing.T) {

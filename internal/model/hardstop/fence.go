@@ -19,8 +19,8 @@ func (l *Ledger) Fence(e cluster.Entry, eviction string, now int64) (stops []Sto
 	for _, name := range services {
 		lastSight = max(lastSight, cmp.Or(l.Runs[name].LostAt, now))
 	}
-	if lastSight != 0 && lastSight < s.At-together.Milliseconds() { // the quorum has formed long after the failure
-		s.At = lastSight
+	if lastSight != 0 { // the quorum may have formed long after the failure
+		s.At = min(s.At, lastSight)
 	}
 	for _, name := range services {
 		of := s
