@@ -78,7 +78,6 @@ func (c *courier) round(ctx context.Context) {
 	c.save()
 	defer c.save()
 	if len(scripts) == 0 {
-		c.Queue = nil
 		return
 	}
 	c.confirm(ctx)
@@ -92,11 +91,12 @@ func (c *courier) round(ctx context.Context) {
 	c.Queue = slices.DeleteFunc(c.Queue, func(l *letter) bool {
 		key := [2]string{l.Script, l.Alarm}
 		i := slices.IndexFunc(scripts, func(s script) bool { return s.name == l.Script })
-		if i < 0 || c.clock().Sub(l.Due) > hardstop.Recent {
-			c.log.Warn("dropped a message whose script is gone or has failed for three days", "script", l.Script, "text", l.Text)
+		if c.clock().Sub(l.Due) > hardstop.Recent {
+			c.log.Warn("dropped a message that could not be delivered for three days", "script", l.Script, "text", l.Text)
 			return true
 		}
-		held[key] = held[key] || !l.toldWith(stops) && !c.sendLetter(ctx, scripts[i], l)
+		waits := held[key] || i < 0 // the script may be missing only while it is replaced
+		held[key] = waits || !l.toldWith(stops) && !c.sendLetter(ctx, scripts[i], l)
 		return !held[key]
 	})
 }

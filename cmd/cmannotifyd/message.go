@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -58,28 +57,23 @@ func hardStopEvent(stops []hardstop.Stop, st cluster.Status) event {
 		paragraphs, nodes, advice = append(paragraphs, strings.Join(lines, "\n")), append(nodes, e.Nodes()...), append(advice, e.Advice())
 	}
 	nodes, advice = slices.Compact(slices.Sorted(slices.Values(nodes))), slices.Compact(slices.Sorted(slices.Values(advice)))
-	services, severity := hardstop.Services(stops), alarm.Warning
+	services := hardstop.Services(stops)
 	summary := were(services) + " switched off hard"
 	if len(services) == 0 {
 		summary = were(nodes) + " fenced"
-	}
-	if slices.ContainsFunc(stops, notRestarted) {
-		severity = alarm.Critical
 	}
 	text := summary + ": \n\n" + strings.Join(paragraphs, "\n\n") + "\n"
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "...\n"
 	}
 	return event{kind: "hardstop", text: text, quorum: quorumOf(st), environment: map[string]string{
-		"ALARM": "occurred", "STATE": "occurred", "CODE": "hard_stop", "SUBJECT": st.Cluster.Name, "SEVERITY": severity.String(),
+		"ALARM": "occurred", "STATE": "occurred", "CODE": "hard_stop", "SUBJECT": st.Cluster.Name, "SEVERITY": alarm.Warning.String(),
 		"ACTION": strings.Join(advice, " "), "COMMAND": "clustat --history", "TIME": style.Clock(time.UnixMilli(events[len(events)-1].At))}}
 }
-
-func notRestarted(s hardstop.Stop) bool { return s.Service != "" && s.RestartedOn == 0 }
 
 func were(names []string) string {
 	if len(names) == 1 {
 		return names[0] + " was"
 	}
-	return fmt.Sprint(cluster.Abbreviate(names), " were")
+	return cluster.Abbreviate(names) + " were"
 }

@@ -57,6 +57,8 @@ func (b *batch) due(untold, told []hardstop.Stop, f alarm.Facts, now time.Time) 
 	return quiet >= quietTime
 }
 
+func notRestarted(s hardstop.Stop) bool { return s.Service != "" && s.RestartedOn == 0 }
+
 // expectsNodes reports whether a node is about to join or to be fenced. Either can add stops.
 func expectsNodes(st cluster.Status) bool {
 	joins := func(m cluster.Member) bool { return m.Online && !m.QuorumDevice && !m.Manager }
