@@ -93,6 +93,17 @@ var endings = []struct {
 		c.Start(owner)
 		return hardstop.Fenced
 	}},
+	{"its host destroys it without quorum, and is fenced", func(t *testing.T, c *daemontest.Cluster, owner cluster.NodeID) hardstop.Kind {
+		c.World.Break(owner, true)
+		c.Net.Part(map[cluster.NodeID]int{owner: 1})
+		c.Pass(time.Second)
+		c.Node(owner).ReportPowerOff(t.Context(), "vm:a", nil)
+		c.World.Break(owner, false)
+		c.Pass(2 * time.Minute)
+		c.Net.Part(nil)
+		c.Start(owner)
+		return hardstop.Fenced
+	}},
 	{"QEMU crashes", func(_ *testing.T, c *daemontest.Cluster, _ cluster.NodeID) hardstop.Kind {
 		c.World.Kill("a")
 		return hardstop.Died
