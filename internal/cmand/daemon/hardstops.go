@@ -54,7 +54,7 @@ type hardStops struct {
 	followDue bool
 	saveDue   bool
 	members   cluster.NodeIDs
-	evictions map[cluster.NodeID]string // why fault_fencing has evicted a node that is not fenced yet
+	losses    map[cluster.NodeID]hardstop.Loss // of the nodes that are neither fenced nor back
 
 	saving chan struct{} // full while hardStops.save runs
 
@@ -66,7 +66,7 @@ type hardStops struct {
 
 // openHardStops reads the ledger, and accounts for the guests that have ended with the host's previous boot.
 func openHardStops(l *link, o *Options, past *history) *hardStops {
-	h := &hardStops{link: l, o: o, history: past, config: l.conf(), evictions: map[cluster.NodeID]string{},
+	h := &hardStops{link: l, o: o, history: past, config: l.conf(), losses: map[cluster.NodeID]hardstop.Loss{},
 		unsaved: make(chan struct{}, 1), unsent: make(chan struct{}, 1), saving: make(chan struct{}, 1)}
 	stored, alive, err := readLedger(h.path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -159,17 +159,17 @@ func (h *hardStops) destroyed(vm string, c hardstop.Cause) {
 func (h *hardStops) noteEntry(e cluster.Entry) {
 	switch {
 	case e.What == "evict":
-		h.evictions[e.To] = e.Reason
+		h.losses[e.To] = hardstop.Loss{Eviction: e.Reason}
 	case e.What == "fence" && e.Result == cluster.Success:
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		for _, s := range h.ledger.Fence(e, h.evictions[e.To], now()) {
+		for _, s := range h.ledger.Fence(e, h.losses[e.To], now()) {
 			h.publish(s)
 			if s.Service != "" && s.At <= h.wentDown { // this host went down too, so the history has nothing about the failure
 				h.noteHostDown(s)
 			}
 		}
-		delete(h.evictions, e.To)
+		delete(h.losses, e.To)
 	}
 }
 
@@ -177,7 +177,7 @@ func (h *hardStops) noteEntry(e cluster.Entry) {
 func (h *hardStops) noteEvent(ev rgmanager.Event) {
 	h.followDue = true
 	if p, ok := ev.(rgmanager.Probed); ok {
-		delete(h.evictions, p.Node)
+		delete(h.losses, p.Node)
 		h.saveDue = true // a report from the file must match the runs as a new member sees them
 	}
 }
@@ -204,8 +204,17 @@ func (h *hardStops) follow() {
 	}
 }
 
-// greet sends the recent stops to new members. It runs on the loop.
-func (h *hardStops) greet(v cluster.View) {
+// viewed notes the nodes that a test of the fencing has taken down, and sends the recent stops to new members. It runs
+// on the loop.
+func (h *hardStops) viewed(v cluster.View) {
+	if m := h.core.Manager(); m != nil {
+		tests := slices.ContainsFunc(slices.Collect(maps.Values(m.Audits())), func(a cluster.Audit) bool { return a.Testing })
+		for _, left := range v.Left {
+			if tests {
+				h.losses[left.Node] = hardstop.Loss{Test: true}
+			}
+		}
+	}
 	joined := slices.ContainsFunc(v.Members, func(id cluster.NodeID) bool { return !h.members.Has(id) })
 	if h.members = v.Members; joined {
 		h.mu.Lock()

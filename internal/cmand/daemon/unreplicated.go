@@ -191,7 +191,7 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	d.departed(ctx, v)
 	d.keyViewed(v)
 	d.auditViewed()
-	d.hardStops.greet(v)
+	d.hardStops.viewed(v)
 	d.monitor.YieldFenceDevices()
 }
 

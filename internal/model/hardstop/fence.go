@@ -9,12 +9,18 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Fence adds the stops that the history entry of a successful fencing implies, and returns them. `eviction` is why
-// the members have evicted the node before, or "".
-func (l *Ledger) Fence(e cluster.Entry, eviction string, now int64) (stops []Stop) {
+// Loss is what explains the loss of a node, beyond the history entry of its fencing.
+type Loss struct {
+	Eviction string // why the members have evicted the node, or ""
+	Test     bool   // fence_check --prove was running
+}
+
+// Fence adds the stops that the history entry of a successful fencing implies, and returns them.
+func (l *Ledger) Fence(e cluster.Entry, loss Loss, now int64) (stops []Stop) {
 	s := Stop{Node: e.To, NodeName: e.NodeName, Cause: fenceCause(e), Noticed: now, Since: e.Ended, Seen: e.Ended}
-	s.Reason = cmp.Or(eviction, s.Reason)
 	services := l.Running(e.To)
+	s.Reason = cmp.Or(loss.Eviction, s.Reason)
+	s.Requested = s.Requested || loss.Test && len(services) == 0
 	var lastSight int64
 	for _, name := range services {
 		lastSight = max(lastSight, cmp.Or(l.Runs[name].LostAt, now))

@@ -58,7 +58,7 @@ func TestAccountOfAFencing(t *testing.T) {
 	} {
 		var l Ledger
 		l.Follow(slices.Values([]Placement{{Service: "vm:a", On: 1}, {Service: "vm:b", On: 1}, {Service: "vm:c", On: 2}}), 500, 500)
-		l.Fence(cluster.Entry{Began: 1000, Ended: 9000, By: c.by, To: 1, NodeName: "n1", Reason: c.reason}, c.eviction, 9000)
+		l.Fence(cluster.Entry{Began: 1000, Ended: 9000, By: c.by, To: 1, NodeName: "n1", Reason: c.reason}, Loss{Eviction: c.eviction}, 9000)
 		l.Follow(slices.Values([]Placement{{Service: "vm:a", On: 2}}), 12_000, 12_000)
 		events := Events(l.Stops)
 		if len(events) != 1 {

@@ -138,6 +138,8 @@ func TestRealFenceTest(t *testing.T) {
 	awaitCheck(t, host1, allProven)
 	wantOutput(t, host2, "cmand doctor", `unproven that the watchdog driver "FIFO"`)
 	wantOutput(t, host2, "fence_check --prove && fence_check --prove", "reset "+host1.ClusterName(), "No member has an unproven")
+	// The tests are planned work, so none of their fencings is mailed.
+	shell(t, host2, `grep -o '"kind":"fenced"[^}]*' /var/lib/cmand/hard-stops.json >/root/stops && ! grep -v '"requested":true' /root/stops`)
 
 	host2.SetSwitch(Switch{Cuts: host1})
 	host1.Run(t.Context(), "fence_check", "--prove", host2.ClusterName()) // it ends with its host
