@@ -53,6 +53,7 @@ func (d *Daemon) followGuests(ctx context.Context, ev cluster.VMEvent) {
 	case !ok || ev.FilesOnly:
 	case ev.VM.Running:
 		d.hardStops.revive(r)
+	case ev.VM.Reason == "": // a transient VM was gone before an earlier event was read; that of its stop has the reason
 	case d.hardStops.close(r):
 		d.wg.Go(func() { d.explainEnd(ctx, r, ev.VM.Reason, true) })
 	}

@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/daemontest"
@@ -212,6 +214,27 @@ func TestOneMemberDelivers(t *testing.T) {
 		c.Pass(time.Minute)
 		if told := stopsOfA(t, c, 3)[0].Told; !slices.Equal(told, []string{"mail"}) {
 			t.Errorf("the node that was away has told = %q; want mail", told)
+		}
+	})
+}
+
+// lateReader delivers an event without a reason before that of each stop, as libvirt does for a transient VM.
+type lateReader struct{ daemon.Hypervisor }
+
+func (h lateReader) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
+	return h.Hypervisor.Watch(ctx, func(ev cluster.VMEvent) {
+		f(cluster.VMEvent{VM: cluster.VM{Name: ev.VM.Name, State: ev.VM.State}})
+		f(ev)
+	})
+}
+
+func TestEventOfTheStopGivesTheReason(t *testing.T) {
+	late := func(_ cluster.NodeID, o *daemon.Options) { o.Hypervisor = lateReader{o.Hypervisor} }
+	bubbleWith(t, 3, 2, late, func(t *testing.T, c *daemontest.Cluster) {
+		c.World.Kill("a")
+		c.Pass(time.Minute)
+		if stops := stopsOfA(t, c, 2); len(stops) != 1 || stops[0].Reason != "the QEMU process died" {
+			t.Errorf("the stops are %+v; want one crash", stops)
 		}
 	})
 }
