@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -116,6 +117,16 @@ func TestReleasedEventsCarryTheirAlarms(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestScriptOfOneEventTypeKeepsItsEvents(t *testing.T) {
+	m := newMailbox(t)
+	if err := errors.Join(os.Mkdir(m.dir+"/alert/node", 0o755), os.Rename(m.dir+"/alert/mail", m.dir+"/alert/node/mail")); err != nil {
+		t.Fatal(err)
+	}
+	m.show(alarmtest.Healthy(), 0)
+	m.show(alarmtest.With(alarm.NodeOffline), time.Hour)
+	m.want("cluster: n2 is offline\n")
 }
 
 func TestBriefAbsenceSendsNoMail(t *testing.T) {

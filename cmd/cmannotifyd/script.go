@@ -81,8 +81,9 @@ func (d *daemon) all(ctx context.Context, dir string, environment []string) {
 	if err != nil {
 		d.log.Error("cannot read the script directory", "err", err)
 	}
+	getsMessages := slices.ContainsFunc(messageDirs, func(sub string) bool { return dir == filepath.Join(d.dirs.alert, sub) })
 	for _, path := range paths {
-		if dir != d.dirs.cman && takesMessages(path) {
+		if getsMessages && takesMessages(path) {
 			continue
 		}
 		if err := d.start(ctx, path, environment, true); err != nil {
@@ -109,9 +110,12 @@ type script struct {
 	takesMessages bool   // it also gets those about alarms, and no events
 }
 
+// messageDirs are the directories below alert.d whose scripts get messages.
+var messageDirs = []string{"", "alarm", "hardstop"}
+
 // recipients lists the scripts for messages.
 func (d *daemon) recipients() (all []script) {
-	for _, dir := range []string{"", "alarm", "hardstop"} {
+	for _, dir := range messageDirs {
 		paths, _ := scripts(filepath.Join(d.dirs.alert, dir)) // daemon.all logs the error
 		for _, path := range paths {
 			all = append(all, script{filepath.Join(dir, filepath.Base(path)), takesMessages(path)})
