@@ -20,8 +20,8 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.send(ctx, e.Data)
 	case local.Applied:
 		d.hardStops.noteEvent(e.Event)
-		if b, ok := e.Event.(rgmanager.Broken); ok && d.conf().Service(b.Service) != nil {
-			d.verifyRuns(ctx, *d.conf().Service(b.Service))
+		if b, ok := e.Event.(rgmanager.Broken); ok {
+			d.followCheck(ctx, b)
 		}
 		if _, routine := e.Event.(rgmanager.LoadSampled); routine {
 			d.statusChanged() // the protection report stays valid

@@ -2,10 +2,10 @@ package daemon
 
 import (
 	"context"
+	"strings"
 
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/sys/wait"
 )
@@ -45,7 +45,7 @@ func (d *Daemon) ownRun(vm string) (_ ownRun, ok bool) {
 // followGuests takes libvirt's notifications. It runs on the loop.
 func (d *Daemon) followGuests(ctx context.Context, ev cluster.VMEvent) {
 	if ev.Refresh {
-		d.verifyRuns(ctx, d.conf().Services...)
+		d.verifyRuns(ctx)
 		return
 	}
 	r, ok := d.ownRun(ev.VM.Name)
@@ -53,17 +53,36 @@ func (d *Daemon) followGuests(ctx context.Context, ev cluster.VMEvent) {
 	case !ok || ev.FilesOnly:
 	case ev.VM.Running:
 		d.hardStops.revive(r)
-	case ev.VM.Reason == "": // a transient VM was gone before an earlier event was read; that of its stop has the reason
+	case ev.VM.Reason == "", ev.VM.Reason == "unknown": // an earlier event was read late; that of the stop has the reason
 	case d.hardStops.close(r):
 		d.wg.Go(func() { d.explainEnd(ctx, r, ev.VM.Reason, true) })
 	}
 }
 
+// followCheck takes a failed status check, which can precede libvirt's notification. The stop of the recovery would then
+// seem to explain the end. It runs on the loop.
+func (d *Daemon) followCheck(ctx context.Context, b rgmanager.Broken) {
+	name, isVM := strings.CutPrefix(b.Service, "vm:")
+	state, _, _ := strings.Cut(b.Reason, ":") // see cluster.Health.Detail
+	reason, off := strings.CutPrefix(state, "shut off, ")
+	gone := isVM && b.Node == d.self && (off || state == "undefined")
+	if !gone || d.core.Manager() == nil {
+		return
+	}
+	if now, _ := d.core.Manager().Ownership(b.Service); now.Started {
+		return // the manager has ignored the report
+	}
+	if r, ok := d.ownRun(name); ok && d.hardStops.close(r) {
+		d.wg.Go(func() { d.explainEnd(ctx, r, reason, true) })
+	}
+}
+
 // verifyRuns asks libvirt for the VMs of this node, whose notifications may have been missed. It runs on the loop.
-func (d *Daemon) verifyRuns(ctx context.Context, services ...conf.Service) {
+func (d *Daemon) verifyRuns(ctx context.Context) {
+	c := d.conf()
 	var runs []ownRun
 	var query rgmanager.Find
-	for _, svc := range services {
+	for _, svc := range c.Services {
 		if r, ok := d.ownRun(svc.Name); ok && svc.VM != nil {
 			runs, query.Services = append(runs, r), append(query.Services, rgmanager.FindQuery{Service: r.service})
 		}
@@ -71,7 +90,6 @@ func (d *Daemon) verifyRuns(ctx context.Context, services ...conf.Service) {
 	if len(runs) == 0 {
 		return
 	}
-	c := d.conf()
 	d.wg.Go(func() {
 		limited, cancel := context.WithTimeout(ctx, findTime)
 		defer cancel()
@@ -88,29 +106,22 @@ func (d *Daemon) verifyRuns(ctx context.Context, services ...conf.Service) {
 	})
 }
 
-// explainEnd records the end of a run, unless it was graceful. `reason` is libvirt's, and `watched` is set if it comes
-// from a notification.
+// explainEnd records the end of a run, unless it was graceful. `reason` is libvirt's, and `watched` is set if libvirt's
+// notifications have shown how the VM ended.
 func (d *Daemon) explainEnd(ctx context.Context, r ownRun, reason string, watched bool) {
-	var why string
-	switch reason {
-	case "migrated", "saved", "from snapshot":
-	case "crashed", "failed", "daemon":
-		why = "the QEMU process died"
-	case "destroyed":
-		if !r.stopping {
-			why = "it was destroyed outside cluster control, as by virsh destroy"
-		}
-	case "shutdown": // libvirt also gives that reason after SIGTERM
-		if watched && !r.stopping && !r.unmanaged && !d.o.Hypervisor.ShutItselfDown(ctx, r.vm) {
-			why = "the QEMU process was terminated by a signal"
-		}
-	default:
-		if !r.stopping && !r.unmanaged && !d.o.Hypervisor.ShutItselfDown(ctx, r.vm) {
-			why = "it ended while cmand or libvirtd was not watching, and there is no sign of a shutdown"
-		}
-	}
-	if why != "" {
-		d.hardStops.died(r, why)
+	const died = "the QEMU process died"
+	switch {
+	case reason == "migrated", reason == "saved", reason == "from snapshot":
+	case reason == "crashed", reason == "failed", reason == "daemon":
+		d.hardStops.died(r, died)
+	case r.stopping:
+	case reason == "destroyed":
+		d.hardStops.died(r, "it was destroyed outside cluster control, as by virsh destroy")
+	case r.unmanaged, d.o.Hypervisor.ShutItselfDown(ctx, r.vm):
+	case watched: // after SIGTERM, libvirt's reason is "shutdown" too
+		d.hardStops.died(r, died)
+	case reason != "shutdown":
+		d.hardStops.died(r, "it ended while cmand or libvirtd was not watching, and there is no sign of a shutdown")
 	}
 }
 

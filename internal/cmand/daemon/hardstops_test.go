@@ -13,6 +13,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/daemontest"
 	"fangnetz/internal/testing/prereq"
@@ -236,5 +237,31 @@ func TestEventOfTheStopGivesTheReason(t *testing.T) {
 		if stops := stopsOfA(t, c, 2); len(stops) != 1 || stops[0].Reason != "the QEMU process died" {
 			t.Errorf("the stops are %+v; want one crash", stops)
 		}
+	})
+}
+
+// checkFirst has a status check find a VM shut off, whose notifications never arrive.
+type checkFirst struct{ daemon.Hypervisor }
+
+func (checkFirst) Watch(ctx context.Context, _ func(cluster.VMEvent)) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (h checkFirst) Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
+	health, err := h.Hypervisor.Check(ctx, svc, deep)
+	if !health.OK {
+		health.Detail = "shut off, shutdown: the guest shut itself down"
+	}
+	return health, err
+}
+
+func TestStatusCheckFindsAHardStop(t *testing.T) {
+	first := func(_ cluster.NodeID, o *daemon.Options) { o.Hypervisor = checkFirst{o.Hypervisor} }
+	bubbleWith(t, 3, 2, first, func(t *testing.T, c *daemontest.Cluster) {
+		owner := c.Service(1, "vm:a").Owner
+		c.World.Kill("a")
+		c.Pass(2 * time.Minute)
+		wantStops(t, c, fmt.Sprint("died on ", owner))
 	})
 }

@@ -151,7 +151,7 @@ func TestMailOfFailures(t *testing.T) {
 	t.Run("QEMU is killed, and the daemons restart", func(t *testing.T) {
 		c.host2.Signal(syscall.SIGKILL, QEMU("vm2"))
 		host3.Signal(syscall.SIGTERM, QEMU("vm3"))
-		c.await(t, 1, "vm:vm2, vm:vm3 were switched off hard", "the QEMU process died", "terminated by a signal")
+		c.await(t, 1, "vm:vm2, vm:vm3 were switched off hard", "the QEMU process died")
 		for _, h := range c.Hosts {
 			shell(t, h, fmt.Sprintf(stopDaemon, "cmannotifyd"))
 			c.endUnit(t, h)
@@ -233,8 +233,9 @@ func TestMailOfHarmlessEvents(t *testing.T) {
 	})
 	t.Run("an administrator switches a guest off, and a guest shuts down", func(t *testing.T) {
 		run(t, c.host1, "clusvcadm", "--force-off", "vm1")
-		shell(t, c.host2, "virsh qemu-monitor-command vm2 --hmp 'o /h 0x604 0x2000'") // ACPI's power-off, as the guest would write it
-		awaitMatch(t, c.host2, `vm:vm2 +recover.*shut itself down`, "clustat", "--history")
+		// This is ACPI's power-off, as the guest would write it. QEMU can exit before it replies.
+		try(t, c.host2, "virsh", "qemu-monitor-command", "vm2", "--hmp", "o /h 0x604 0x2000")
+		awaitMatch(t, c.host2, `vm:vm2 +recover`, "clustat", "--history")
 		c.await(t, 0)
 	})
 	t.Run("a guest ignores its shutdown", func(t *testing.T) {
