@@ -69,7 +69,7 @@ func (l *lister) capacity() {
 	for _, m := range l.Members {
 		if c := m.Capacity; c != nil {
 			if largest = max(largest, c.Usable); c.Free() < 0 {
-				l.addNode(Overcommitted, m.Name, fmt.Sprintf("%s is overcommitted: the VMs have %s and %s is usable", m.Name, c.Allocated.Memory, c.Usable))
+				l.addNode(Overcommitted, m.Name, fmt.Sprintf("%s is overcommitted: the VMs have %s and %s is usable", m.Name, c.Allocated.Memory, c.Usable-c.IdleHugePages()))
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func keepsPlacement(e cluster.Entry) bool {
 // changedNothing reports whether a history entry is a request that the cluster refused or had no need to act on,
 // or a note about a console, a disk or the start order.
 func changedNothing(e cluster.Entry) bool {
-	if slices.Contains([]string{cluster.ConsoleOpened, cluster.ConsoleClosed, "announce", "wait", "ready", "hold", "replace-disk", "grow-disk", "lend-disk", "restore", "guard-override"}, e.What) {
+	if slices.Contains([]string{cluster.ConsoleOpened, cluster.ConsoleClosed, "announce", "wait", "ready", "hold", "eject", "replace-disk", "grow-disk", "lend-disk", "restore", "guard-override"}, e.What) {
 		return true
 	}
 	immediate := e.By != "" && e.Began == e.Ended && e.Failure == nil
