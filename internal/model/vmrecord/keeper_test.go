@@ -133,8 +133,10 @@ func TestOfferedDefinition(t *testing.T) {
 		must(t, err)
 		return change
 	}
-	if refresh() != nil || refresh() != nil || host.local.Definition != "d " || host.undefined {
-		t.Fatalf("libvirt has %+v; want the definition, and no new generation", host.local)
+	for range 2 {
+		if refresh() != nil || host.local.Definition != "d " || host.undefined {
+			t.Fatalf("libvirt has %+v; want the definition, and no new generation", host.local)
+		}
 	}
 	host.local.Definition = "edited"
 	if change := refresh(); change == nil || !change.Edit {
