@@ -43,6 +43,17 @@ func TestHintsOnlyOnATerminal(t *testing.T) {
 	}
 }
 
+func TestOptionsOfBMCsAreNoSlips(t *testing.T) {
+	r := newPair(t)
+	r.terminal = true
+	for _, action := range []string{"--addbmc n1=192.0.2.1 n2=192.0.2.2", "--joinnode n3=192.0.2.3", "--setup c n1=192.0.2.1"} {
+		_, stdout, stderr := r.ccs(t.Context(), action+" --bmc-user fence --redfish --ssl-insecure --password-file missing")
+		if output := stdout + stderr; strings.Contains(output, "--bmc-user") || !strings.Contains(output, "missing") {
+			t.Errorf("ccs %s prints %q; want only that the password file is missing", action, output)
+		}
+	}
+}
+
 func TestScriptIsWarnedOfDroppedSafetySettings(t *testing.T) {
 	r := newPair(t)
 	r.terminal = false

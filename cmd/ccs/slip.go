@@ -118,7 +118,7 @@ var servedActions = []struct {
 	option  string
 	actions []string
 }{
-	{"nodeid", []string{"addnode"}}, {"votes", []string{"addnode"}}, {"nounfence", []string{"addfenceinst"}}, {"bmc-user", []string{"setup", "joinnode"}},
+	{"nodeid", []string{"addnode"}}, {"votes", []string{"addnode"}}, {"nounfence", []string{"addfenceinst"}}, {"bmc-user", []string{"setup", "joinnode", "addbmc"}},
 	{"noenable", powerActions}, {"nodisable", powerActions},
 }
 
