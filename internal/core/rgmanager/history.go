@@ -101,7 +101,7 @@ func (m *Manager) noted(ev Noted) {
 func (m *Manager) Placements() iter.Seq[hardstop.Placement] {
 	return func(yield func(hardstop.Placement) bool) {
 		for _, s := range m.order {
-			p := hardstop.Placement{Service: s.name, MayBeOn: s.MayRun, Busy: s.Job != nil && s.Job.Kind != locateOnly}
+			p := hardstop.Placement{Service: s.name, MayBeOn: s.MayRun, Frozen: s.Frozen, Busy: s.Job != nil && s.Job.Kind != locateOnly}
 			runs := s.State == cluster.Started || s.State == cluster.Stopping
 			if runs && s.MayRun.Has(s.Owner) && m.hasReportedService(s, s.Owner) {
 				p.On = s.Owner

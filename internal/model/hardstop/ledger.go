@@ -41,6 +41,7 @@ type Placement struct {
 	On      cluster.NodeID // the member that runs it, or 0
 	MayBeOn cluster.NodeIDs
 	Busy    bool // an operation is in progress that may end the run
+	Frozen  bool // the cluster does not restart it, and shows it as started even if it has ended
 }
 
 // Follow takes the placements of all services, at a cluster time. It reports whether more than Run.Seen has changed.
@@ -57,6 +58,8 @@ func (l *Ledger) Follow(placements iter.Seq[Placement], clusterTime, now int64) 
 		}
 		resumes := p.On == before.Node && before.LostAt != 0 && !before.Over
 		switch {
+		case resumes && p.Frozen:
+			r.LostAt = 0
 		case p.On != 0 && (p.On != before.Node || resumes): // after a gap, it may be another run
 			r = l.begin(p.Service, p.On, clusterTime)
 		case r == nil || !p.MayBeOn.Has(r.Node):

@@ -46,6 +46,18 @@ func TestRunsInOneMillisecondStayApart(t *testing.T) {
 	}
 }
 
+func TestFrozenGuestIsNotRestarted(t *testing.T) {
+	var l Ledger
+	frozen := slices.Values([]Placement{{Service: "vm:a", On: 1, MayBeOn: cluster.NodeIDs{1}, Frozen: true}})
+	l.Follow(frozen, 5, 5)
+	l.Receive(Stop{Service: "vm:a", Node: 1, Since: 5, Seen: 6, Cause: Cause{Kind: Died, At: 6}})
+	l.LoseSight(7) // this member's cmand restarts
+	l.Follow(frozen, 9, 9)
+	if len(l.Stops) != 1 || l.Stops[0].RestartedOn != 0 {
+		t.Errorf("the stops are %+v; want one without a restart", l.Stops)
+	}
+}
+
 func TestAccountOfAFencing(t *testing.T) {
 	style := Style{Clock: func(t time.Time) string { return t.UTC().Format("05") }, Node: cluster.NodeID.String,
 		List: func(names []string) string { return strings.Join(names, ", ") }}
