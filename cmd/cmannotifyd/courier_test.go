@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/daemontest"
 )
 
@@ -168,6 +169,16 @@ func TestCrashLoopIsCollected(t *testing.T) {
 		o.World.Kill("b")
 		o.expect(time.Minute, "vm:a, vm:b were switched off hard")
 	})
+}
+
+func TestNewCauseEndsTheCollection(t *testing.T) {
+	stop := func(kind hardstop.Kind) []hardstop.Stop {
+		return []hardstop.Stop{{Service: "vm:a", Cause: hardstop.Cause{Kind: kind}}}
+	}
+	told := slices.Repeat(stop(hardstop.Died), loopStops)
+	if !loops(stop(hardstop.Died), told) || loops(stop(hardstop.Destroyed), told) {
+		t.Error("only a further crash should be collected")
+	}
 }
 
 func TestOtherScriptsAreNotRepeated(t *testing.T) {

@@ -65,16 +65,20 @@ func expectsNodes(st cluster.Status) bool {
 	return len(st.Fencing) > 0 || slices.ContainsFunc(st.Members, joins)
 }
 
-// loops reports whether all stops of a batch are of guests that keep stopping.
+// loops reports whether all stops of a batch are of guests that keep stopping in the same way.
 func loops(untold, told []hardstop.Stop) bool {
-	first, earlier := untold[0].At, map[string]int{}
+	type way struct {
+		service string
+		kind    hardstop.Kind
+	}
+	first, earlier := untold[0].At, map[way]int{}
 	for _, s := range untold {
 		first = min(first, s.At)
 	}
 	for _, s := range told {
 		if first-s.At < loopWindow.Milliseconds() {
-			earlier[s.Service]++
+			earlier[way{s.Service, s.Kind}]++
 		}
 	}
-	return !slices.ContainsFunc(untold, func(s hardstop.Stop) bool { return earlier[s.Service] < loopStops })
+	return !slices.ContainsFunc(untold, func(s hardstop.Stop) bool { return earlier[way{s.Service, s.Kind}] < loopStops })
 }
