@@ -32,15 +32,16 @@ const diskCheck = "disks"
 func Check(ctx context.Context, n Node, req Request) Report {
 	ctx, cancel := context.WithTimeout(ctx, req.Timeout)
 	defer cancel()
+	hooks := n.hooks()
 	r := &round{Node: n, req: req, slots: make(chan struct{}, workers),
 		survey: &storage.Survey{Root: n.Root, Hung: req.Hung, Limit: min(accessLimit, req.Timeout/3)},
-		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Hooks: n.hasHooks(),
+		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Hooks: len(hooks) > 0,
 			CPU: HostCPU(n.Root), Passthrough: map[string]bool{}, Services: map[string]cluster.ServiceFacts{}}}
 	if req.Live != "" {
 		r.Definition = func(conf.Service) (string, error) { return req.Live, nil }
 	}
 	r.links = sync.OnceValues(n.readLinks)
-	r.noteWiring()
+	r.noteWiring(hooks)
 	var wg sync.WaitGroup
 	for _, svc := range req.VMs {
 		c := &vmCheck{round: r, svc: svc, slot: new(atomic.Bool), result: &result{}}

@@ -19,17 +19,17 @@ func (c *vmCheck) missingMedium(name, path string, r role) {
 		share = m.Point
 	}
 	mounted := table.Of(share)
-	switch late := share != "" && (mounted.Point != share || mounted.Type == "autofs"); {
-	case late:
-		c.add(need(r.kind, path), r.missing, "mount "+quote(share)+" # or: "+c.ejectCommand(r.drive), "%s is missing, because %s is not mounted", path, share)
-	case r.dispensable && err == nil:
-		c.add(cluster.Need{Kind: cluster.NeedMedium, Name: name}, r.missing, c.ejectCommand(r.drive)+ejectHint, "%s %s %s", r.kind, path, Missing)
-	default:
-		c.add(need(r.kind, path), r.missing, c.ejectCommand(r.drive)+ejectHint, "%s %s %s", r.kind, path, Missing)
+	n := need(r.kind, path)
+	if late := share != "" && (mounted.Point != share || mounted.Type == "autofs"); late {
+		c.add(n, r.missing, "mount "+quote(share)+" # or: "+c.ejectCommand(r.drive), "%s is missing, because %s is not mounted", path, share)
+		return
 	}
+	if r.dispensable && err == nil {
+		n = cluster.Need{Kind: cluster.NeedMedium, Name: name}
+	}
+	remedy := c.ejectCommand(r.drive) + " # on the VM's node; omit --live if the drive is empty or the VM is off"
+	c.add(n, r.missing, remedy, "%s %s %s", r.kind, path, Missing)
 }
-
-const ejectHint = " # on the VM's node; omit --live if the drive is empty or the VM is off"
 
 func (c *vmCheck) ejectCommand(drive string) string {
 	return fmt.Sprintf("virsh change-media %s %s --eject --config --live", quote(c.svc.Name), quote(drive))

@@ -65,8 +65,6 @@ func MigrationProblem(service string, source, target Report) string {
 var UncheckedDisks = Problem{Need: cluster.Need{Kind: cluster.NeedCurrentDisk}, Severity: cluster.Blocker, Check: diskCheck,
 	Text: "the node has not been able to check the VM's disks yet"}
 
-func (n Node) hasHooks() bool { return len(n.hooks()) > 0 }
-
 // hooks returns libvirt's hook scripts for QEMU, without the start guard.
 func (n Node) hooks() []string {
 	script, _ := filepath.Glob(n.Root + "/etc/libvirt/hooks/qemu")

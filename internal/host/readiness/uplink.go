@@ -23,9 +23,9 @@ var addsPort = regexp.MustCompile(`\b(master|addif|ifup|nmcli)\b`)
 
 // noteWiring reports which links have an uplink. No link is known to lack one if a libvirt hook may add the port when a
 // guest starts.
-func (r *round) noteWiring() {
+func (r *round) noteWiring(hooks []string) {
 	all, _ := r.links() // the check of each VM reports the error
-	hooked := slices.ContainsFunc(r.hooks(), func(file string) bool { return addsPort.MatchString(attribute(file)) })
+	hooked := slices.ContainsFunc(hooks, func(file string) bool { return addsPort.MatchString(attribute(file)) })
 	for _, l := range all {
 		switch wiring := all.Wiring(l); {
 		case wiring == netlink.Wired:
