@@ -17,6 +17,7 @@ type disarming struct {
 	permitted bool
 	swept     bool  // the search for running services has begun
 	sweep     *Task // that search, until it ends
+	unheard   bool  // it ended before the node could announce its departure
 }
 
 // MayDisarm reports whether the node may disarm its watchdog although services run on it.
@@ -69,6 +70,7 @@ func (c *Core) swept(seen Polled) {
 	if !c.staysArmed() {
 		why = "the host is shutting down"
 	}
+	c.disarming.unheard = c.unsaved != nil
 	c.holdStill() // a deferred order would block the stop
 	swept := c.sweptConf()
 	for _, svc := range swept.Services {

@@ -130,7 +130,9 @@ func (c *Core) followLeaveAll(events []rgmanager.Event) {
 // timed out. It first waits until no Stop task remains, no member needs the replicated state from this node,
 // and DLM has stopped.
 func (c *Core) depart() {
-	unheard := c.leaving && c.unsaved != nil // the announcement waits for the disk
+	// The announcement waits for the disk. Once the node has dropped the manager's orders for that reason, it leaves
+	// even if the disk recovers, because the manager would wait for their results.
+	unheard := c.leaving && (c.unsaved != nil || c.disarming.unheard)
 	if !c.released && !c.overdue && !unheard || !c.endDiskMoves() {
 		return
 	}
