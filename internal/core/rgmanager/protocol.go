@@ -25,6 +25,7 @@ const (
 	featurePortless        = 15 // the nodes report which bridges have an uplink
 	featureEmptyDrive      = 15 // a VM starts without a deleted CD image
 	featureHugePages       = 15 // unused huge pages are not free for other VMs
+	featureBlankPeer       = 15 // a node that could not store the state does not vouch for a reinstalled one
 )
 
 // ComparesDevices reports whether all members support featureDevices.

@@ -60,12 +60,16 @@ func (m *Manager) Restored(id cluster.NodeID) bool { return m.node(id).Restored 
 
 // syncedSerial returns the highest serial of a member that was not still joining. A joining node can have the newest
 // Intent without the newest VM records. The result sets no limit if all members were joining, or if one could
-// not store what it had.
+// not store what it had. Beside a reinstalled member, that node proves nothing, because the complete copy is gone.
 func (m *Manager) syncedSerial() Time {
 	var serials []Time
+	blank := func(n *node) bool { return n.isMember() && max(n.Brought, n.Stored.Serial) == 0 }
+	reinstalled := m.protocol >= featureBlankPeer && m.anyNode(blank)
 	for id, n := range m.allNodes {
 		switch holding := m.Roster.Of(id); {
 		case !n.isMember() || holding == epoch.Joining:
+		case holding == epoch.Lagging && reinstalled:
+			serials = append(serials, 0)
 		case holding == epoch.Lagging:
 			return math.MaxInt64
 		default:
