@@ -358,10 +358,12 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "setting-outside-majority", from: []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i26Armed, ruleMaintenance},
-		reason: "As with restored-majority: a restored node completes a majority of nodes that lack the newest settings or cluster.conf.",
+		reason: "As with restored-majority: a restored node completes a majority of voters that lack the newest settings or cluster.conf. A witness lacks them if it has hung.",
 		ends:   whenWhole,
 		applies: func(s *Sim, c subject) bool {
-			restored := func(id cluster.NodeID) bool { return s.host(id).diskReplaced && !s.set.hasWitness() }
+			restored := func(id cluster.NodeID) bool {
+				return s.host(id).diskReplaced && (!s.set.hasWitness() || s.witnessOutdated())
+			}
 			return until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored)
 		},
 	}, {

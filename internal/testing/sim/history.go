@@ -95,7 +95,9 @@ func (s *Sim) checkRollback(p *process) {
 	if m == nil || len(m.Stale.Awaited) == 0 || p.h.diskReplaced {
 		return
 	}
-	current := m.Roster.Of(p.h.ID) >= epochs.Lagging && !m.BehindDisk()
+	// The manager can have a later epoch than this node, from a restored peer with which it has waited.
+	stamp := cluster.EpochStamp{Epoch: m.Stale.DiskEpoch, Missed: m.Stale.DiskMissed}
+	current := m.Roster.Of(p.h.ID) >= epochs.Lagging && !m.BehindDisk() && stamp.Needed() <= p.h.disk.record.Latest()
 	if current && m.Stale.DiskSerial > m.RevisionToStore().Serial && s.violated(i15Rollback, subject{host: p.h}, true) {
 		s.fail("I15", "node %d waits for changes that it never had, although it has missed none", p.h.ID)
 	}
@@ -139,6 +141,7 @@ func (h *host) noteWitnessed(began time.Duration) {
 	if h.proc == nil || !h.proc.hasQuorum() {
 		return
 	}
+	h.witness.stampedAt = h.s.now
 	h.s.unwitnessed = slices.DeleteFunc(h.s.unwitnessed, func(a acknowledgement) bool {
 		// A node that wakes from a hang still believes in its former quorum, and knows nothing of later records.
 		stored := h.storedTPM(a.service) >= a.tpm
@@ -290,6 +293,15 @@ func (s *Sim) forgetOverwritten() {
 	}
 }
 
+// witnessOutdated reports whether the witness has hung for as long as a host with its own disk had quorum. It is then
+// a voter that lacks the last changes, like an outdated node.
+func (s *Sim) witnessOutdated() bool {
+	return slices.ContainsFunc(s.hosts, func(h *host) bool {
+		w := h.witness
+		return !h.diskReplaced && w.stalledUntil > 0 && w.stampedAt < w.stalledUntil+stampDelay.Milliseconds()
+	})
+}
+
 // noteRestoredMajority notes a majority that forms with a restored node, and without a node that has newer settings.
 func (s *Sim) noteRestoredMajority(m *rgmanager.Manager, v rgmanager.View) {
 	restored := func(h *host) bool { return isMember(m, h.ID) && h.diskReplaced && h.backup != nil }
@@ -297,7 +309,7 @@ func (s *Sim) noteRestoredMajority(m *rgmanager.Manager, v rgmanager.View) {
 		newer := h.disk.intent.Revision.Compare(v.Intent.Revision) > 0 || versionOf(h.disk.conf) > m.Conf().Version
 		return newer && !isMember(m, h.ID)
 	}
-	if !m.Conf().DisjointQuorums() && slices.ContainsFunc(s.hosts, restored) && slices.ContainsFunc(s.hosts, hasNewer) {
+	if (!m.Conf().DisjointQuorums() || s.witnessOutdated()) && slices.ContainsFunc(s.hosts, restored) && slices.ContainsFunc(s.hosts, hasNewer) {
 		s.disturb(restoredMajority)
 	}
 }

@@ -34,8 +34,10 @@ func (s *Sim) rebootSwitch(o order) {
 	inTime := (!c.TwoNode || firstAgentFails) && skew <= timing.PortSkew.Milliseconds() && rejoined <= c.OutageTimeout.Milliseconds()
 	sw.excessive = sw.excessive || !inTime || s.now < sw.endsAt+30_000
 	sw.began, sw.endsAt = true, max(sw.endsAt, s.now+lasts+skew)
+	noticed := false
 	for _, h := range s.hosts {
 		down := lasts + pick(s.rng, 0, skew, between(s.rng, 0, skew))
+		noticed = noticed || down >= timing.Derive(c.Timing()).Membership.Milliseconds()
 		h.group, h.portDownUntil = int(h.ID)+1, s.now+down
 		s.after(down, func() {
 			if h.portDownUntil <= s.now {
@@ -50,6 +52,8 @@ func (s *Sim) rebootSwitch(o order) {
 			s.after(down, func() { h.setNeed("io", false, nil) })
 		}
 	}
+	// If the outage is too short to be noticed, a client that retries much later has a storage fault of its own.
+	sw.excessive = sw.excessive || storage && !noticed
 	s.topology()
 }
 

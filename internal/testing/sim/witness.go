@@ -30,6 +30,7 @@ type witnessUser struct {
 	file         *qdisk.Contents // what the witness's path leads to
 	stalledSince int64
 	stalledUntil int64 // the file does not answer until then
+	stampedAt    int64 // the latest heartbeat that it has written with quorum
 	unplugged    bool  // while it is cut off, the host can tell that its own link has failed
 	paired       string
 	copied       bool // the path has led to a copy at some time
