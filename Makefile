@@ -124,10 +124,10 @@ criterion: ## run or resume the simulations that a release needs; takes four CPU
 vulncheck: ## look for known vulnerabilities in the linked Go code; VULNDB=URL names another database
 	contrib/packages/vulncheck.sh $(TAGS) ./cmd/...
 
-.PHONY: bench-status bench-migration bench-movedisk bench-failover bench-cord bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
+.PHONY: bench-status bench-migration bench-movedisk bench-failover bench-cord bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
 bench: ## measure the figures of docs/performance.md, one benchmark at a time, as root
-	@$(MAKE) -s -j1 bench-status bench-migration bench-movedisk bench-failover bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci
+	@$(MAKE) -s -j1 bench-status bench-migration bench-movedisk bench-failover bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci
 bench-status: deps-bench build ## measure clustat beside Pacemaker
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build ## measure live migration
@@ -139,6 +139,8 @@ bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 bench-cord: deps-bench build ## measure the failover of a host that is off, hung or unplugged, beside Pacemaker
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkPulledCord$$/$(ONLY)' -benchtime 1x || exit; done
+bench-outage: deps-bench build ## measure what a replugged cable and a switch reboot cost, beside Pacemaker
+	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkOutage$$/$(ONLY)' -benchtime 1x || exit; done
 bench-fullhost: deps-bench build ## measure the drain and failover of a full node
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x || exit; done
 bench-reboot: deps-bench build ## measure a rolling reboot beside Pacemaker
@@ -173,7 +175,7 @@ man: ## regenerate docs/man from man/; needs mandoc
 
 .PHONY: pictures
 pictures: ## regenerate the documentation's screenshots
-	go test -count 1 -run 'Pictures$$' ./internal/web/luci -shots $(CURDIR)/docs/pictures -only trouble,failover,failover-phone,vms,service,drain,review,unfenced
+	go test -count 1 -run 'Pictures$$' ./internal/web/luci -shots $(CURDIR)/docs/pictures -only overview,trouble,failover,failover-phone,vms,service,drain,review,unfenced
 
 # install keeps an existing configuration. Debian's fence_ack_manual is renamed.
 LAYOUT   := $(if $(wildcard /etc/redhat-release /etc/pam.d/password-auth),redhat,debian)

@@ -42,15 +42,17 @@ func BenchmarkPulledCord(b *testing.B) {
 		{"off-three", powerOff, timing.DeviceTimeout, 3, nil, nil},
 		{"hung", hang, timing.DeviceTimeout, 2, nil, withBMC},
 		{"hung-three", hang, timing.DeviceTimeout, 3, nil, nil},
+		{"hung-short", hang, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},
 		{"cord", pull, timing.DeviceTimeout, 2, nil, pacemakerWithSBD},
 		{"cord-three", pull, timing.DeviceTimeout, 3, nil, nil},
 		{"pdu", pull, timing.DeviceTimeout, 2, withPDU, pacemakerWithPDU},
-		{"short", pull, timing.DeviceTimeout, 2, []string{`outage_timeout="180"`, `outage_timeout="0"`}, nil},
+		{"short", pull, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},
 		{"fast", pull, 5 * time.Second, 2, []string{`outage_timeout="180"`, `outage_timeout="0" watchdog_timeout="5"`, "<totem", `<cman quorum_dev_poll="3000"/><totem`}, pacemakerWithSBD},
 	} {
 		b.Run(c.name+"/fangnetz", func(b *testing.B) {
 			l := cordRack(b, c.nodes, c.watchdog)
-			startCordCluster(b, l, c.edits)
+			startRecommended(b, l, c.edits, "vm2")
+			benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
 			measureFailure(b, l, c.fail, fencedByCmand)
 		})
 		if c.peer != nil {
@@ -63,6 +65,8 @@ func BenchmarkPulledCord(b *testing.B) {
 		}
 	}
 }
+
+var withoutOutageTimeout = []string{`outage_timeout="180"`, `outage_timeout="0"`}
 
 // outlet is the state of a PDU's outlet for fence_dummy. It is on after the cord has been pulled.
 const outlet = "/run/outlet"
@@ -99,17 +103,21 @@ func cordRack(b *testing.B, nodes int, watchdog time.Duration) *Lab {
 	return l
 }
 
-// startCordCluster runs vm2 on host2, with the file of ccs --setup.
-func startCordCluster(b *testing.B, l *Lab, edits []string) {
+// startRecommended starts the hosts of cordRack with the file of ccs --setup. The VMs are disabled.
+func startRecommended(b *testing.B, l *Lab, edits []string, vms ...string) {
+	elements := ""
+	for _, name := range vms {
+		elements += fmt.Sprintf(`<vm name="%s" autostart="0"/>`, name)
+	}
 	text := strings.NewReplacer(edits...).Replace(string(setup.Recommended("cord", setupNodes(l.Hosts), sbdDisk)))
-	text = strings.Replace(text, "/>\n</cluster>", `><vm name="vm2" autostart="0"/></rm></cluster>`, 1)
+	text = strings.Replace(text, "/>\n</cluster>", ">"+elements+"</rm></cluster>", 1)
 	run(b, l.Hosts[0], "sh", "-c", "echo y | mkqdisk -l cord -c "+sbdDisk)
 	for _, h := range l.Hosts {
 		must(b, h.WriteFile(confFile, text, 0o640))
 		run(b, h, "sh", "-c", "virsh capabilities; setsid /usr/sbin/cmand </dev/null >>/var/log/cmand.log 2>&1 &")
 	}
-	run(b, l.Hosts[1], "timeout", "120", "sh", "-c", "until clustat -s vm:vm2 | grep disabled; do sleep 1; done")
-	benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
+	awaitOutput(b, l.Hosts[0], `rgmanager="1"`, len(l.Hosts), "clustat", "-x")
+	run(b, l.Hosts[1], "timeout", "120", "sh", "-c", "until clustat -s vm:"+vms[0]+" | grep disabled; do sleep 1; done")
 	if len(l.Hosts) == 2 {
 		awaitOnEach(b, deviceVotes, l.Hosts...)
 	}

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// fastToken is the token timeout of the fast profile in docs/timeouts.md, in milliseconds.
+// fastToken is the token timeout of the fast profile in cmand(8), in milliseconds.
 const fastToken = 1000
 
 var (
@@ -72,28 +72,39 @@ func pacemakerWithBMC(victim *Host) pacemaker {
 	return pacemaker{
 		options: nvpairs("stonith-action=off"),
 		resources: `<primitive id="power" class="stonith" type="fence_timed"><instance_attributes id="power-settings">` +
-			nvpairs("ip="+victim.PowerAddress(), "username="+PowerUser, "password="+PowerPassword, "lanplus=1", "cipher=3", "pcmk_host_list="+victim.Name, "pcmk_host_argument=none") +
-			`</instance_attributes></primitive>`,
+			nvpairs(pacemakerBMCSettings(victim)...) + `</instance_attributes></primitive>`,
 	}
 }
 
-// pacemakerGuest runs the guest on the second node under Pacemaker, with the timers that cmand uses.
-// `p` has the fence device, which is named power.
+func pacemakerBMCSettings(victim *Host) []string {
+	return []string{"ip=" + victim.PowerAddress(), "username=" + PowerUser, "password=" + PowerPassword, "lanplus=1", "cipher=3", "pcmk_host_list=" + victim.Name, "pcmk_host_argument=none"}
+}
+
+// pacemakerTotem returns the timers that cmand uses.
+func pacemakerTotem(token, nodes int) string {
+	consensus := timing.DefaultConsensus(time.Duration(token)*time.Millisecond, nodes)
+	return fmt.Sprintf("token: %d\nconsensus: %d\ntoken_retransmits_before_loss_const: 10\n", token, consensus.Milliseconds())
+}
+
+// virtualDomain gives the nodes the definition of a guest, and returns its resource.
+func virtualDomain(b *testing.B, home *Host, g Guest, nodes []*Host) string {
+	must(b, home.Define(b.Context(), g))
+	definition, file := run(b, home, "virsh", "dumpxml", g.Name), "/root/"+g.Name+".xml"
+	for _, h := range nodes {
+		must(b, h.WriteFile(file, definition, 0o644))
+	}
+	return fmt.Sprintf(`<primitive id="%s" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="%[1]s-settings">%s</instance_attributes></primitive>`, g.Name,
+		nvpairsOf(g.Name, "config="+file, "hypervisor=qemu:///system", "force_stop=true", "autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false"))
+}
+
+// pacemakerGuest runs the guest on the second node under Pacemaker. `p` has the fence device, which is named power.
 func pacemakerGuest(b *testing.B, nodes []*Host, g Guest, token int, p pacemaker) {
 	victim := nodes[1]
 	w := victim.lab.Watch(g.Name)
-	must(b, victim.Define(b.Context(), g))
-	definition := run(b, victim, "virsh", "dumpxml", g.Name)
-	for _, h := range nodes {
-		must(b, h.WriteFile("/root/guest.xml", definition, 0o644))
-	}
-	consensus := timing.DefaultConsensus(time.Duration(token)*time.Millisecond, len(nodes))
-	p.totem = fmt.Sprintf("token: %d\nconsensus: %d\ntoken_retransmits_before_loss_const: 10\n", token, consensus.Milliseconds())
+	p.totem = pacemakerTotem(token, len(nodes))
 	p.options += nvpairs("startup-fencing=false")
-	p.resources += `<primitive id="guest" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="guest-settings">` +
-		nvpairs("config=/root/guest.xml", "hypervisor=qemu:///system", "force_stop=true", "autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false") +
-		`</instance_attributes></primitive>`
-	p.constraints = fmt.Sprintf(`<rsc_location id="l1" rsc="guest" node="%s" score="100"/><rsc_location id="l2" rsc="power" node="%[1]s" score="-INFINITY"/>`, victim.Name)
+	p.resources += virtualDomain(b, victim, g, nodes)
+	p.constraints = fmt.Sprintf(`<rsc_location id="l1" rsc="%s" node="%s" score="100"/><rsc_location id="l2" rsc="power" node="%[2]s" score="-INFINITY"/>`, g.Name, victim.Name)
 	p.start(b, nodes, 2)
 	awaitTick(b, w, victim)
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/model/timing"
 )
 
 const (
@@ -55,7 +57,7 @@ func BenchmarkFullHost(b *testing.B) {
 }
 
 func newFullHost(b *testing.B) *fullHost {
-	l := start(b, 3, programs(b)...)
+	l := cordRack(b, 3, timing.DeviceTimeout)
 	f := &fullHost{Lab: l, full: l.Hosts[2], others: l.Hosts[:2], results: samples{}}
 	f.full.SetSwitch(Switch{OnDelay: slowPowerOn})
 	for i := range fullHostVMs {
@@ -68,27 +70,9 @@ func newFullHost(b *testing.B) *fullHost {
 	return f
 }
 
-// startFangnetz starts a cluster whose VMs are disabled.
-func (f *fullHost) startFangnetz(b *testing.B) {
-	var nodes, devices, vms strings.Builder
-	for _, h := range f.Hosts {
-		fmt.Fprintf(&nodes, `<clusternode name="%s" nodeid="%d"><fence><method name="1"><device name="%s"/></method></fence></clusternode>`, h.ClusterName(), h.number, h.Name)
-		devices.WriteString(ipmi(h.Name, h.PowerAddress(), ""))
-	}
-	for _, name := range f.vms {
-		fmt.Fprintf(&vms, `<vm name="%s" autostart="0"/>`, name)
-	}
-	for _, h := range f.Hosts {
-		must(b, h.WriteFile(confFile, fmt.Sprintf(`<cluster name="full" config_version="1"><totem token="%d"/><fence_daemon post_join_delay="300"/>
-<clusternodes>%s</clusternodes><fencedevices>%s</fencedevices><rm start_guard="1">%s</rm></cluster>`, fullHostToken, &nodes, &devices, &vms), 0o640))
-		must(b, h.Start(b.Context(), "cmand"))
-	}
-	awaitOutput(b, f.full, `rgmanager="1"`, len(f.Hosts), "clustat", "-x")
-}
-
 func (f *fullHost) fangnetz(b *testing.B) {
 	run(b, f.full, "virsh", f.each("define /root/VM.xml;"))
-	f.startFangnetz(b)
+	startRecommended(b, f.Lab, nil, f.vms...)
 	run(b, f.full, "sh", "-ec", f.each("clusvcadm -e vm:VM -m "+f.full.ClusterName()+";"))
 	f.drain(b, "clusvcadm --drain "+f.full.ClusterName())
 	run(b, f.full, "clusvcadm", "--undrain", f.full.ClusterName())
@@ -101,18 +85,15 @@ func (f *fullHost) startPacemaker(b *testing.B, home func(vm int) *Host) {
 	for i, name := range f.vms {
 		homes += fmt.Sprintf(`<rsc_location id="%s-home" rsc="%[1]s" node="%s" score="100"/>`, name, home(i).Name)
 	}
-	settings := func(id string, pairs ...string) string {
-		return strings.ReplaceAll(nvpairs(pairs...), ` id="`, ` id="`+id+"-")
-	}
 	guest := `<primitive id="VM" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="VM-settings">` +
-		settings("VM", "config=/root/VM.xml", "hypervisor=qemu:///system", "migration_transport=ssh", "force_stop=true",
+		nvpairsOf("VM", "config=/root/VM.xml", "hypervisor=qemu:///system", "migration_transport=ssh", "force_stop=true",
 			"autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false") +
-		`</instance_attributes><meta_attributes id="VM-meta">` + settings("VM", "allow-migrate=true") + `</meta_attributes></primitive>`
+		`</instance_attributes><meta_attributes id="VM-meta">` + nvpairsOf("VM", "allow-migrate=true") + `</meta_attributes></primitive>`
 	pacemaker{
 		totem:   fmt.Sprintf("token: %d\ntoken_coefficient: 0\ntoken_retransmits_before_loss_const: 10\n", fullHostToken),
 		options: nvpairs("startup-fencing=false"),
 		resources: `<primitive id="power" class="stonith" type="fence_ipmilan"><instance_attributes id="power-settings">` +
-			nvpairs("ip="+f.full.PowerAddress(), "username="+PowerUser, "password="+PowerPassword, "lanplus=1", "cipher=3", "pcmk_host_list="+f.full.Name, "pcmk_host_argument=none") +
+			nvpairs(pacemakerBMCSettings(f.full)...) +
 			`</instance_attributes></primitive>` + f.each(guest),
 		constraints: homes + `<rsc_location id="power-away" rsc="power" node="` + f.full.Name + `" score="-INFINITY"/>`,
 	}.start(b, f.Hosts, len(f.vms)+1)

@@ -67,7 +67,7 @@ func (r *rollingReboot) fangnetz(b *testing.B) time.Duration {
 	for i, name := range r.vms {
 		run(b, r.home(i), "virsh", "define", "/root/"+name+".xml")
 	}
-	r.startFangnetz(b)
+	startRecommended(b, r.Lab, nil, r.vms...)
 	for i, name := range r.vms {
 		run(b, r.home(i), "clusvcadm", "-e", "vm:"+name, "-m", r.home(i).ClusterName())
 	}

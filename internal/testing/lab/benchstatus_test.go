@@ -60,6 +60,11 @@ func nvpairs(settings ...string) (xml string) {
 	return xml
 }
 
+// nvpairsOf is nvpairs for one of several resources with the same settings, whose IDs must differ.
+func nvpairsOf(resource string, settings ...string) string {
+	return strings.ReplaceAll(nvpairs(settings...), ` id="`, ` id="`+resource+"-")
+}
+
 // start waits until n resources have started and the cluster is idle.
 func (p pacemaker) start(b *testing.B, hosts []*Host, n int) {
 	var nodes strings.Builder
