@@ -70,7 +70,9 @@ func TestMoveDiskTargets(t *testing.T) {
 		for _, h := range p.Hosts { // they share a kernel
 			run(t, h, "mount", lunPath("small"), data)
 		}
-		fill := func() { run(t, p.host1, "fallocate", "-l", "18M", data+"/other") }
+		// The disk of 16 MiB still fits, however much of it has been copied, but the reserve does not.
+		surplus := strings.TrimSpace(run(t, p.host1, "sh", "-c", "echo $(($(stat -f -c '%a * %S' "+data+") - (17 << 20)))"))
+		fill := func() { run(t, p.host1, "fallocate", "-l", surplus, data+"/other") }
 		fill()
 		wantFailure(t, p.host1, p.nextMove("--dry-run"), "not enough free space")
 		run(t, p.host1, "rm", data+"/other")
