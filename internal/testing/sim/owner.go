@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
 )
 
 // vmStarted checks I1 and I2 before a service begins to run on a host. It uses what really runs,
@@ -75,8 +76,23 @@ func (s *Sim) endFork(at location) {
 	}
 	delete(s.forks, at)
 	h, name := s.host(at.node), at.service
-	s.acknowledgedTPM[name], s.witnessed[name] = min(s.acknowledgedTPM[name], h.TPM[name]), min(s.witnessed[name], h.TPM[name])
+	s.acceptHistory(h, name)
 	s.world.Written[name] = min(s.world.Written[name], s.world.Content[h.ImageOf(name)])
+}
+
+// acceptHistory lets a VM continue from the state of its copy on a host.
+func (s *Sim) acceptHistory(h *host, name string) {
+	s.acknowledgedTPM[name], s.witnessed[name] = min(s.acknowledgedTPM[name], h.TPM[name]), min(s.witnessed[name], h.TPM[name])
+	s.unwitnessed = slices.DeleteFunc(s.unwitnessed, func(a acknowledgement) bool { return a.service == name && a.tpm > h.TPM[name] })
+}
+
+// noteAdoptedCopy follows the record of a manual copy that has outlived the managed one. The cluster has adopted it, so
+// it is the VM from now on.
+func (s *Sim) noteAdoptedCopy(m *rgmanager.Manager, ev rgmanager.RecordChanged) {
+	h, svc := s.host(ev.Node), m.Services[ev.Service]
+	if r := h.Runs[ev.Service]; r != nil && r.Manual && svc != nil && svc.Owner == h.ID && len(svc.DuplicateOn) < 2 {
+		s.acceptHistory(h, ev.Service)
+	}
 }
 
 // followFork is endFork for a copy that has just migrated to a node.

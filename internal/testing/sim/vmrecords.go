@@ -90,6 +90,9 @@ func (h *host) changeVM(name string, reliable bool) {
 func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	report, _ := ev.(rgmanager.RecordsReported)
 	m := p.core.Manager()
+	if changed, ok := ev.(rgmanager.RecordChanged); ok {
+		s.noteAdoptedCopy(m, changed)
+	}
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
 		if !ok || !m.RecordStatus(name).Current() || !m.EpochStampDurable() {
