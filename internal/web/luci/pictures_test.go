@@ -105,6 +105,20 @@ func TestFailoverPictures(t *testing.T) {
 	c.World.Break(3, false)
 	p.await(`document.body.innerText.includes("Restarted on")`)
 	p.shoot("/", "failover")
+	// The README has room only for the top of the page.
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{})
+	p.check(err)
+	p.check(chromedp.Do(p.ctx, chromedp.EmulateViewport(1000, 300)))
+	p.open("/")
+	p.await(`(() => {
+		const nodes = [...document.querySelectorAll("h2")].find(h => h.innerText == "Nodes").closest("section");
+		const below = document.createRange();
+		below.selectNodeContents(document.body);
+		below.setStartBefore(nodes);
+		below.deleteContents();
+		return true;
+	})()`)
+	p.save("overview")
 }
 
 // shoot writes pictures of a page, wide, on a phone and in the dark.
