@@ -8,26 +8,18 @@ import (
 	"testing"
 )
 
-// TestManual plays the examples of docs/simulate.md, and looks for every
-// command in cmand-simulate(8).
+// TestManual plays the scenario of cmand-simulate(8), and looks for every command there.
 func TestManual(t *testing.T) {
-	data, err := os.ReadFile("../../../docs/simulate.md")
+	data, err := os.ReadFile("../../../man/cmand-simulate.8")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := string(data)
-	examples := regexp.MustCompile("(?s)```scenario\n(.*?)\n```").FindAllStringSubmatch(page, -1)
-	if len(examples) == 0 {
-		t.Fatalf("%d examples", len(examples))
+	example := regexp.MustCompile(`(?s)\n\.Sh SCENARIO FILES\n.*?\n\.Bd [^\n]*\n(.*?)\n\.Ed\n`).FindStringSubmatch(string(data))
+	if example == nil {
+		t.Fatal("the page has no scenario")
 	}
-	for _, e := range examples {
-		if _, err := feed(t, &Script{World: &World{Check: true}}, e[1]); err != nil {
-			t.Errorf("%s\n%v", e[1], err)
-		}
-	}
-	data, err = os.ReadFile("../../../man/cmand-simulate.8")
-	if err != nil {
-		t.Fatal(err)
+	if _, err := feed(t, &Script{World: &World{Check: true}}, example[1]); err != nil {
+		t.Errorf("%s\n%v", example[1], err)
 	}
 	_, reference, _ := strings.Cut(string(data), "\n.Sh COMMANDS\n")
 	reference, _, _ = strings.Cut(reference, "\n.Sh ")

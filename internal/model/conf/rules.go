@@ -76,7 +76,7 @@ var clusterRules = []Rule{
 			{"upgrade_wait", Number, "cycles", "2", "How long a node needs a sufficient score before it can become master.", RHCS},
 			{"master_wait", Number, "cycles", "", "Time without a master after which a node takes that role; more than tko_up. The default is half of tko. Failover does not wait for it.", RHCS},
 			{"min_score", Number, "", "0", "Score that a node needs to count the disk's votes. 0 means more than half of the heuristics' total.", RHCS},
-			{"master_wins", Flag, "", "0", "The master's partition wins a split even against a larger one. Between equal partitions it always wins. Ignored if there are heuristics.", RHCS},
+			{"master_wins", Flag, "", "0", "The master's partition wins a split even against a larger one. In a pair, a drain, a fence delay and the number of services decide first; see qdisk(5). Ignored if there are heuristics.", RHCS},
 			{"reboot", Flag, "", "1", "Reset a node whose score falls below min_score.", RHCS},
 			{"allow_kill", Flag, "", "0", "The master removes a member whose heartbeat has stopped, so that it is fenced. The default of RHCS was 1.", RHCS},
 			{"io_timeout", Flag, "", "0", "Reset a node that cannot access the disk for interval times tko.", RHCS},

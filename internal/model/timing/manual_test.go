@@ -3,6 +3,7 @@ package timing
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,27 +23,27 @@ func withToken(nodes int, seconds time.Duration) Settings {
 }
 
 func TestManualHasTheDerivedTimeouts(t *testing.T) {
-	page := manualPage(t, "../../../docs/timeouts.md")
+	page := regexp.MustCompile(" +").ReplaceAllString(manualPage(t, "../../../man/cmand.8"), " ")
 	for label, field := range map[string]func(Timeouts) time.Duration{
 		"from a failed link":               func(t Timeouts) time.Duration { return t.LinkRecovery },
-		"#a-node-waits-for-newer-state)":   func(t Timeouts) time.Duration { return t.Absence },
-		"`<service>`s are stopped":         func(t Timeouts) time.Duration { return t.StopServices },
+		"must prove its state":             func(t Timeouts) time.Duration { return t.Absence },
+		"each <service> is stopped":        func(t Timeouts) time.Duration { return t.StopServices },
 		"VMs are killed":                   func(t Timeouts) time.Duration { return t.VMKill },
 		"the node resets, if necessary":    func(t Timeouts) time.Duration { return t.Reset },
 		"fabric fencing, VMs only":         func(t Timeouts) time.Duration { return t.FabricVMWait },
-		"if any `<service>` is configured": func(t Timeouts) time.Duration { return t.FabricServices },
-		"the watchdog device's timeout)":   func(t Timeouts) time.Duration { return t.Watchdog },
+		"fabric fencing, with a <service>": func(t Timeouts) time.Duration { return t.FabricServices },
+		"fence_watchdog, plus W":           func(t Timeouts) time.Duration { return t.Watchdog },
 	} {
-		cell := func(s Settings) string { return fmt.Sprintf(" %.0f |", field(Derive(s)).Seconds()) }
-		row := label + " |" + cell(withToken(3, 3)) + cell(withToken(3, 10)) + cell(withToken(3, 20))
-		if pair := cell(withToken(2, 3)); !strings.Contains(page, row+pair) && !strings.Contains(page, row+" |") {
-			t.Errorf("timeouts.md lacks %q", row+pair)
+		cell := func(s Settings) string { return fmt.Sprintf(" %.0f", field(Derive(s)).Seconds()) }
+		row := label + cell(withToken(3, 3)) + cell(withToken(3, 10)) + cell(withToken(3, 20))
+		if pair := cell(withToken(2, 3)); !strings.Contains(page, row+pair+"\n") && !strings.Contains(page, row+"\n") {
+			t.Errorf("cmand(8) lacks %q", row+pair)
 		}
 	}
 }
 
 func TestManualHasTheTimesOfAPulledCord(t *testing.T) {
-	pages := manualPage(t, "../../../docs/timeouts.md") + manualPage(t, "../../../docs/failures.md")
+	page := manualPage(t, "../../../docs/failures.md")
 	failover := func(nodes int, services bool) float64 {
 		s := withToken(nodes, 3)
 		return (s.Token + Derive(s).Consensus + OutageWait(DeriveOutage(s, services).Limit, ResetTime(DeviceTimeout))).Seconds()
@@ -55,7 +56,7 @@ func TestManualHasTheTimesOfAPulledCord(t *testing.T) {
 		fmt.Sprintf("%.0f s  its watchdog has reset it", (outage.Limit + ResetTime(DeviceTimeout)).Seconds()),
 		fmt.Sprintf("%.0f s  starts the guests", failover(2, false)),
 	} {
-		if !strings.Contains(pages, want) {
+		if !strings.Contains(page, want) {
 			t.Errorf("the manual lacks %q", want)
 		}
 	}
