@@ -26,6 +26,7 @@ const (
 	featureEmptyDrive      = 15 // a VM starts without a deleted CD image
 	featureHugePages       = 15 // unused huge pages are not free for other VMs
 	featureBlankPeer       = 15 // a node that could not store the state does not vouch for a reinstalled one
+	featureBasis           = 15 // a restored holder knows that its libvirt is older than the VM record
 )
 
 // ComparesDevices reports whether all members support featureDevices.

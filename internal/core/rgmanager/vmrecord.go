@@ -306,7 +306,7 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 		}
 		// A write that had failed can succeed after the inventories, and bring a generation that its holder has lost.
 		reported := m.node(version.Holder).isMember() && !m.AwaitsInventory(version.Holder)
-		r = vmRecord{Version: version, HolderLacks: reported}
+		r = vmRecord{Version: version, HolderLacks: reported && m.infersRollbacks()}
 	}
 	othersWait := r.Renumbered
 	r.Stored, r.Renumbered = r.Stored.With(id), false

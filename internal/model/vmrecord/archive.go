@@ -66,7 +66,7 @@ func (s *Store) archiveCurrent(service string, next Copy) error {
 		return err
 	}
 	old, unreadable := Read(s.files, service, Current)
-	if old.Version.Holder == s.local && next.Version.Holder != s.local {
+	if s.holds(service, old.Version) && !s.holds(service, next.Version) {
 		if err := s.files.Write(service, installedFile, data); err != nil {
 			return err
 		}

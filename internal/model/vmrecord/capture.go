@@ -47,28 +47,36 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		}
 	}
 	local, err := k.read(ctx, svc, base.Record)
-	located := true
-	switch {
-	case err != nil, local.InTransition:
+	if err != nil || local.InTransition {
 		return nil, Soon, err
-	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
+	}
+	name, located := svc.FullName(), true
+	wentBack := !local.Running && k.Store.lost(name, role.Version) && !k.isInstalled(svc, local, role.Version)
+	switch {
+	case role.Holder && !wentBack && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
 		located = k.learnStorage(ctx, svc, &local)
 		change, err = k.capture(ctx, svc, role, local, base, stored)
+		if role.Version.Holder == k.Store.local {
+			k.Store.extendBasis(ctx, name, generationOf(role.Version))
+		}
 	case local.Running, base.Version.Compare(role.Version) < 0:
 		// Do nothing: the cluster does not know yet that the VM runs only here, or this node lacks the newest
 		// generation.
 	case role.Editable && k.edited(svc, local, base):
 		k.learnDevices(ctx, svc, &local.Record)
 		change, err = k.captureEdit(svc, local, base)
-	case role.Disabled && role.Editable && role.HolderAbsent && stored.hasTemporaryDisks():
+	case role.Disabled && role.Editable && (role.HolderAbsent || wentBack) && stored.hasTemporaryDisks():
 		var payload []byte
 		if payload, err = stored.withoutTemporaryDisks().Encode(); err == nil {
 			change = &Change{Payload: payload, Modified: base.Version.Modified + 1, Edit: true, Partial: true}
 		}
 	case role.Offered && !base.Version.IsZero():
 		err = k.offer(ctx, svc, local, base)
-	case role.Quiet && !base.Version.IsZero() && base.Version.Holder != k.Store.local:
+	case role.Quiet && !base.Version.IsZero() && !k.Store.holds(name, base.Version):
 		err = k.removeLeftovers(ctx, svc, local, base.Record)
+	}
+	if change != nil && !change.Partial {
+		k.Store.extendBasis(ctx, name, generation{Hash(change.Payload), change.Modified})
 	}
 	switch {
 	case base.Version.Compare(role.Version) < 0, !located:

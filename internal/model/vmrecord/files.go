@@ -85,6 +85,7 @@ type header struct {
 	Format int
 	cluster.RecordVersion
 	fingerprint
+	OutsideBasis bool `json:",omitempty"`
 }
 
 // Encoded is one version (generation) of a VM record, in serialized form.
@@ -92,10 +93,12 @@ type Encoded struct {
 	Version     cluster.RecordVersion
 	Payload     []byte
 	fingerprint fingerprint
+	// outsideBasis is set on a holder that has received its own generation back after a restore.
+	outsideBasis bool
 }
 
 func writeRecord(files Files, service, name string, e Encoded) error {
-	line, err := json.Marshal(header{format, e.Version, e.fingerprint})
+	line, err := json.Marshal(header{format, e.Version, e.fingerprint, e.outsideBasis})
 	if err != nil {
 		return err
 	}
@@ -117,7 +120,7 @@ func readRecord(files Files, service, name string) (Encoded, error) {
 	case h.Hash != Hash(payload):
 		return Encoded{}, fmt.Errorf("%s: checksum mismatch", files.Path(service, name))
 	}
-	return Encoded{h.RecordVersion, payload, h.fingerprint}, nil
+	return Encoded{h.RecordVersion, payload, h.fingerprint, h.OutsideBasis}, nil
 }
 
 // Read returns a stored copy of a record by its ID (Copy.ID).

@@ -153,7 +153,7 @@ func (k Keeper) NoteInstalled(svc conf.Service, r Record, version cluster.Record
 // installed returns the last version of the record whose state was in this node's libvirt (this node was its
 // holder), or which this node tried to start. It reports false once cmand has removed that state from libvirt.
 func (k Keeper) installed(svc conf.Service) (Record, bool) {
-	if c, err := Read(k.Store.files, svc.FullName(), Current); err == nil && c.Version.Holder == k.Store.local {
+	if c, err := Read(k.Store.files, svc.FullName(), Current); err == nil && k.Store.holds(svc.FullName(), c.Version) {
 		return c.Record, true // The stored generation names this node as holder, so no later one has replaced it.
 	}
 	c, err := Read(k.Store.files, svc.FullName(), installedFile)

@@ -35,6 +35,7 @@ type Store struct {
 	mu           sync.Mutex
 	stored       map[string]cluster.RecordVersion // the versions on disk, by service
 	fingerprints map[string]fingerprint           // UUID and disk images of each stored record, by service
+	basis        map[string][]generation              // see basis.go
 	unsaved      map[string]Encoded               // received but not yet written; newer than stored
 	received     chan struct{}                    // closed and replaced by Receive, to wake Await
 }
@@ -43,7 +44,7 @@ type Store struct {
 // unreadable records, and other nodes send them again.
 func Open(files Files, local cluster.NodeID) (*Store, error) {
 	s := &Store{files: files, local: local, writing: make(chan struct{}, 1), fingerprints: map[string]fingerprint{},
-		stored: map[string]cluster.RecordVersion{}, unsaved: map[string]Encoded{}, received: make(chan struct{})}
+		stored: map[string]cluster.RecordVersion{}, basis: map[string][]generation{}, unsaved: map[string]Encoded{}, received: make(chan struct{})}
 	services, failed := files.Services()
 	for _, service := range services {
 		e, err := readRecord(files, service, Current)
@@ -52,6 +53,7 @@ func Open(files Files, local cluster.NodeID) (*Store, error) {
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			failed = errors.Join(failed, err)
 		}
+		failed = errors.Join(failed, s.loadBasis(service, e))
 	}
 	return s, failed
 }
@@ -138,7 +140,7 @@ func (s *Store) Flush(service string) (cluster.RecordVersion, error) {
 	if err != nil {
 		return stored, err
 	}
-	next.fingerprint = successor.fingerprint()
+	next.fingerprint, next.outsideBasis = successor.fingerprint(), s.lost(service, next.Version)
 	if err := s.archiveCurrent(service, Copy{Current, next.Version, successor}); err != nil {
 		return stored, err
 	}

@@ -33,7 +33,19 @@ func newStore(t *testing.T) *Store {
 	return s
 }
 
+// put stores a generation. If this node is its holder, the node has proposed it.
 func put(t *testing.T, s *Store, v cluster.RecordVersion, r Record) cluster.RecordVersion {
+	t.Helper()
+	payload, err := r.Encode()
+	must(t, err)
+	if v.Holder == s.local {
+		s.extendBasis(t.Context(), service, generation{Hash(payload), v.Modified})
+	}
+	return receive(t, s, v, r)
+}
+
+// receive stores a generation that another node has sent.
+func receive(t *testing.T, s *Store, v cluster.RecordVersion, r Record) cluster.RecordVersion {
 	t.Helper()
 	payload, err := r.Encode()
 	must(t, err)

@@ -17,7 +17,7 @@ func TestFilesOfReleases(t *testing.T) {
 			t.Fatal(err)
 		}
 		line, _, _ := bytes.Cut(stored.Read(t, dir, "records/web/current"), []byte("\n"))
-		stored.Keeps(t, line, header{format, e.Version, e.fingerprint})
+		stored.Keeps(t, line, header{format, e.Version, e.fingerprint, e.outsideBasis})
 
 		r, err := Decode(e.Payload)
 		if err != nil {
