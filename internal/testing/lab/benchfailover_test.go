@@ -93,8 +93,15 @@ func virtualDomain(b *testing.B, home *Host, g Guest, nodes []*Host) string {
 	for _, h := range nodes {
 		must(b, h.WriteFile(file, definition, 0o644))
 	}
-	return fmt.Sprintf(`<primitive id="%s" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="%[1]s-settings">%s</instance_attributes></primitive>`, g.Name,
-		nvpairsOf(g.Name, "config="+file, "hypervisor=qemu:///system", "force_stop=true", "autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false"))
+	return virtualDomainXML(g.Name, "")
+}
+
+// virtualDomainXML returns the resource of a guest that /root/NAME.xml defines. `meta` follows its settings.
+func virtualDomainXML(name, meta string, settings ...string) string {
+	settings = append(settings, "config=/root/"+name+".xml", "hypervisor=qemu:///system", "force_stop=true",
+		"autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false")
+	return fmt.Sprintf(`<primitive id="%s" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="%[1]s-settings">%s</instance_attributes>%s</primitive>`,
+		name, nvpairsOf(name, settings...), meta)
 }
 
 // pacemakerGuest runs the guest on the second node under Pacemaker. `p` has the fence device, which is named power.

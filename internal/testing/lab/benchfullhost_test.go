@@ -85,10 +85,7 @@ func (f *fullHost) startPacemaker(b *testing.B, home func(vm int) *Host) {
 	for i, name := range f.vms {
 		homes += fmt.Sprintf(`<rsc_location id="%s-home" rsc="%[1]s" node="%s" score="100"/>`, name, home(i).Name)
 	}
-	guest := `<primitive id="VM" class="ocf" provider="heartbeat" type="VirtualDomain"><instance_attributes id="VM-settings">` +
-		nvpairsOf("VM", "config=/root/VM.xml", "hypervisor=qemu:///system", "migration_transport=ssh", "force_stop=true",
-			"autoset_utilization_cpu=false", "autoset_utilization_host_memory=false", "autoset_utilization_hv_memory=false") +
-		`</instance_attributes><meta_attributes id="VM-meta">` + nvpairsOf("VM", "allow-migrate=true") + `</meta_attributes></primitive>`
+	guest := virtualDomainXML("VM", `<meta_attributes id="VM-meta">`+nvpairsOf("VM", "allow-migrate=true")+`</meta_attributes>`, "migration_transport=ssh")
 	pacemaker{
 		totem:   fmt.Sprintf("token: %d\ntoken_coefficient: 0\ntoken_retransmits_before_loss_const: 10\n", fullHostToken),
 		options: nvpairs("startup-fencing=false"),

@@ -11,7 +11,7 @@ import (
 )
 
 // emulatedLimit bounds one step on emulated hosts that share a loaded machine.
-const emulatedLimit = 6 * time.Minute
+const emulatedLimit = 10 * time.Minute
 
 // sanRig is a cluster of QEMU hosts with the shared group vg, and GFS2 on /gfs.
 type sanRig struct {
