@@ -63,6 +63,7 @@ const (
 	i19Restore          check = "I19: a recorded image when a backup is restored"
 	i20Exit             check = "I20: a service that an exiting cmand destroys"
 	i26Armed            check = "I26: a sample of a managed service on a host without an armed watchdog"
+	i27Outlasted        check = "I27: harm to a node during or after an outage that ends in time"
 	i21OneNode          check = "I21: a reboot by plan, against each other node"
 	i21Guest            check = "I21: a VM on a node that is told to reboot"
 	ruleRegistered      check = "unfence: a start with fabric fencing"

@@ -490,6 +490,13 @@ var exemptions = []exemption{
 
 	// I20: needless power-offs.
 	{
+		name: "storage-outlasts-unnoticed-outage", from: []check{i27Outlasted},
+		reason: "No node has noticed the outage, and this host's storage stays away for longer than fault_timeout, as in a storage fault.",
+		ends:   "at the next outage",
+		applies: func(s *Sim, c subject) bool {
+			return s.switchOutages.unnoticedStorage[c.host.ID] > s.conf().FaultTimeout.Milliseconds()
+		},
+	}, {
 		name: "exit-after-failed-write", from: []check{i20Exit},
 		reason: "A cmand that cannot store its epoch or cluster.conf sends no events. It exits if another member needs them to start a service.",
 		ends:   "when the system disk works",

@@ -293,12 +293,15 @@ func (s *Sim) forgetOverwritten() {
 	}
 }
 
-// witnessOutdated reports whether the witness has hung for as long as a host with its own disk had quorum. It is then
-// a voter that lacks the last changes, like an outdated node.
+// witnessOutdated reports whether the witness has hung for as long as a host with its own disk had quorum, and its peer
+// could not write it either. It is then a voter that lacks the last changes, like an outdated node.
 func (s *Sim) witnessOutdated() bool {
+	hung := func(h *host) bool {
+		return h.witness.stalledUntil > 0 && h.witness.stampedAt < h.witness.stalledUntil+stampDelay.Milliseconds()
+	}
 	return slices.ContainsFunc(s.hosts, func(h *host) bool {
-		w := h.witness
-		return !h.diskReplaced && w.stalledUntil > 0 && w.stampedAt < w.stalledUntil+stampDelay.Milliseconds()
+		wroteMeanwhile := func(o *host) bool { return !hung(o) && o.witness.stampedAt > h.witness.stalledSince }
+		return !h.diskReplaced && hung(h) && !slices.ContainsFunc(s.hosts, wroteMeanwhile)
 	})
 }
 

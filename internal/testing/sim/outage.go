@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/timing"
 )
@@ -18,6 +19,8 @@ type switchOutages struct {
 	began     bool
 	endsAt    int64
 	excessive bool // another fault has happened, or an outage that I27 does not cover
+	// unnoticedStorage has how long each host lacks its storage, if the last outage was too short to split the ring.
+	unnoticedStorage map[cluster.NodeID]int64
 }
 
 // harmless are the commands beside which I27 is checked.
@@ -29,15 +32,16 @@ func (s *Sim) rebootSwitch(o order) {
 	lasts, _ := strconv.ParseInt(o.args[0], 10, 64)
 	skew, _ := strconv.ParseInt(o.args[1], 10, 64)
 	storage, c, sw := slices.Contains(o.args, "storage"), s.conf(), &s.switchOutages
-	rejoined := lasts + skew + timing.Derive(c.Timing()).Membership.Milliseconds()
-	firstAgentFails := lasts >= timing.Derive(c.Timing()).Membership.Milliseconds()+rgmanager.HeadStart.Milliseconds()+agentPatience+1000
+	membership := timing.Derive(c.Timing()).Membership.Milliseconds()
+	rejoined := lasts + skew + membership
+	firstAgentFails := lasts >= membership+rgmanager.HeadStart.Milliseconds()+agentPatience+1000
 	inTime := (!c.TwoNode || firstAgentFails) && skew <= timing.PortSkew.Milliseconds() && rejoined <= c.OutageTimeout.Milliseconds()
 	sw.excessive = sw.excessive || !inTime || s.now < sw.endsAt+30_000
 	sw.began, sw.endsAt = true, max(sw.endsAt, s.now+lasts+skew)
-	noticed := false
+	noticed, storageAway := false, map[cluster.NodeID]int64{}
 	for _, h := range s.hosts {
 		down := lasts + pick(s.rng, 0, skew, between(s.rng, 0, skew))
-		noticed = noticed || down >= timing.Derive(c.Timing()).Membership.Milliseconds()
+		noticed = noticed || down >= membership
 		h.group, h.portDownUntil = int(h.ID)+1, s.now+down
 		s.after(down, func() {
 			if h.portDownUntil <= s.now {
@@ -47,13 +51,15 @@ func (s *Sim) rebootSwitch(o order) {
 		})
 		if storage {
 			down += between(s.rng, 0, pick[int64](s.rng, 0, 5000, 90_000)) // the client's next retry
+			storageAway[h.ID] = down
 			s.faultWitness(order{nodes: []*host{h}, args: []string{"stalls"}, number: int(down)})
 			h.setNeed("io", true, nil)
 			s.after(down, func() { h.setNeed("io", false, nil) })
 		}
 	}
-	// If the outage is too short to be noticed, a client that retries much later has a storage fault of its own.
-	sw.excessive = sw.excessive || storage && !noticed
+	if sw.unnoticedStorage = nil; !noticed {
+		sw.unnoticedStorage = storageAway
+	}
 	s.topology()
 }
 
@@ -61,7 +67,7 @@ func (h *host) portDown() bool { return h.portDownUntil > h.s.now && !h.s.faults
 
 // checkOutlasted is I27 for a hard stop or a fencing.
 func (s *Sim) checkOutlasted(h *host, what string) {
-	if sw := s.switchOutages; sw.began && !sw.excessive {
+	if sw := s.switchOutages; sw.began && !sw.excessive && s.violated(i27Outlasted, subject{host: h}, true) {
 		s.fail("I27", "an outage that ends in time harms node %d: %s", h.ID, what)
 	}
 }

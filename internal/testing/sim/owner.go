@@ -83,7 +83,6 @@ func (s *Sim) endFork(at location) {
 // acceptHistory lets a VM continue from the state of its copy on a host.
 func (s *Sim) acceptHistory(h *host, name string) {
 	s.acknowledgedTPM[name], s.witnessed[name] = min(s.acknowledgedTPM[name], h.TPM[name]), min(s.witnessed[name], h.TPM[name])
-	s.unwitnessed = slices.DeleteFunc(s.unwitnessed, func(a acknowledgement) bool { return a.service == name && a.tpm > h.TPM[name] })
 }
 
 // noteAdoptedCopy follows the record of a manual copy that has outlived the managed one. The cluster has adopted it, so
@@ -92,6 +91,7 @@ func (s *Sim) noteAdoptedCopy(m *rgmanager.Manager, ev rgmanager.RecordChanged) 
 	h, svc := s.host(ev.Node), m.Services[ev.Service]
 	if r := h.Runs[ev.Service]; r != nil && r.Manual && svc != nil && svc.Owner == h.ID && len(svc.DuplicateOn) < 2 {
 		s.acceptHistory(h, ev.Service)
+		s.unwitnessed = slices.DeleteFunc(s.unwitnessed, func(a acknowledgement) bool { return a.service == ev.Service && a.tpm > h.TPM[a.service] })
 	}
 }
 
