@@ -33,9 +33,7 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 				}
 				if d.o.EpochStore != nil {
 					d.o.EpochStore.SetQuorateIn(d.core.QuorateIn())
-				}
-				if m != nil && d.o.EpochStore != nil {
-					d.o.EpochStore.RaiseSerial(m.StoredSerial())
+					d.o.EpochStore.RaiseSerial(d.core.StoredSerial())
 				}
 			})
 		}

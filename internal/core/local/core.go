@@ -59,11 +59,12 @@ type Core struct {
 	probeAt                       time.Time // when to repeat a failed probe; zero if none is pending
 	viewChangeAt                  time.Time // when the view change identified by viewChangeKey times out; zero if there is none
 	viewChangeKey                 string
-	rewriteAt                     time.Time // when to retry writing cluster.conf; zero if the file is current
-	pollAt                        time.Time // without quorum, when to check for services that still run; zero if not planned
-	diskEpochAt                   time.Time // earliest time for the next read of the quorum disk
-	stampBy                       time.Time // when to give up a read of the stamp that the members can do without; zero if there is none
-	readyAt                       time.Time // when to probe the booting guests again; zero if there are none
+	rewriteAt                     time.Time      // when to retry writing cluster.conf; zero if the file is current
+	pollAt                        time.Time      // without quorum, when to check for services that still run; zero if not planned
+	diskEpochAt                   time.Time      // earliest time for the next read of the quorum disk
+	stampBy                       time.Time      // when to give up a read of the stamp that the members can do without; zero if there is none
+	storedSerial                  rgmanager.Time // see StoredSerial
+	readyAt                       time.Time      // when to probe the booting guests again; zero if there are none
 	timers                        []timer
 
 	stall     stall

@@ -40,6 +40,16 @@ func (c *Core) requestDiskEpoch() {
 	}
 }
 
+func (c *Core) noteStoredSerial() {
+	if m := c.replica.Manager(); m != nil && m.WritesEpochStamp() {
+		c.storedSerial = max(c.storedSerial, m.StoredSerial())
+	}
+}
+
+// StoredSerial returns the highest rgmanager.Manager.StoredSerial so far. That value falls while a node rejoins, so a
+// periodic reading could miss it.
+func (c *Core) StoredSerial() rgmanager.Time { return c.storedSerial }
+
 // QuorateIn returns the sequence number of the ring in which this node's manager has quorum, or 0.
 func (c *Core) QuorateIn() uint64 {
 	if m := c.replica.Manager(); m != nil && m.Quorate {

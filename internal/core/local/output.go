@@ -74,6 +74,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	if out.Loaded || out.Reset || len(out.Events) > 0 {
 		c.followRecords(out.Events, out.Loaded)
 		c.followBooting()
+		c.noteStoredSerial()
 	}
 	c.followWiring(out.Events)
 	c.passOn(out)

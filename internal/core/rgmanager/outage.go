@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -114,10 +115,14 @@ func (m *Manager) keepsWithoutQuorum(id cluster.NodeID) bool {
 	return m.OutageLimit(id) > 0 && len(m.UnawareOfOutages()) == 0
 }
 
-// noteRepair records the end of a fault that may have hit all nodes.
+// noteRepair records the end of a fault that may have hit all nodes. A fault_timeout that began during it begins again.
 func (m *Manager) noteRepair() {
-	if m.ridesOutages() {
-		m.RepairedAt = m.Now
+	if !m.ridesOutages() {
+		return
+	}
+	m.RepairedAt = m.Now
+	if m.protocol >= featureRepairedTimer {
+		maps.DeleteFunc(m.Timers, func(_ uint64, w *timer) bool { return w.Purpose == storageTimer })
 	}
 }
 

@@ -32,6 +32,26 @@ func (m *Manager) raiseSerial(serial Time) {
 	}
 }
 
+// markLate notes the records that are sent again, because a member lacks them.
+func (m *Manager) markLate(sent []RecordData) {
+	for _, data := range sent {
+		if r := m.VMRecords[data.Service]; m.protocol >= featurePromptStamp && m.WritesEpochStamp() && m.RecordNeeded(data.Service) {
+			r.Late = true
+			m.VMRecords[data.Service] = r
+		}
+	}
+}
+
+// stampLateRecord raises the serial once the members have caught up with a record. A disk image of a node that was still
+// waiting for it has the earlier serial, and would pass as current.
+func (m *Manager) stampLateRecord(name string) {
+	if r := m.VMRecords[name]; r.Late && !m.RecordNeeded(name) {
+		r.Late = false
+		m.VMRecords[name] = r
+		m.raiseSerial(m.nextSerial())
+	}
+}
+
 // stampUnconfirmedSerial counts a change as missed by the nodes that have left without confirming its serial. That
 // serial could otherwise not reach the quorum disk until they return, and a restore would go unnoticed.
 func (m *Manager) stampUnconfirmedSerial(left cluster.NodeIDs) {

@@ -232,6 +232,9 @@ func (m *Manager) updateNext() {
 	case !u.Active && !failed:
 		u.Active = true
 		m.Tracker.Establish() // a quorum has confirmed that it stored the file
+		if m.protocol >= featurePromptStamp {
+			m.Tracker.Stamp(m.quorumView()) // a restored node would return to the old file
+		}
 		m.updatePhase(func(op Op, id cluster.NodeID) Action {
 			return Activate{Op: op, On: id, Text: u.Text, Version: u.Version}
 		})

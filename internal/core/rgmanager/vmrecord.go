@@ -22,6 +22,8 @@ type vmRecord struct {
 	// Renumbered is set when Manager.renumber gives the unchanged content a new version, which is announced
 	// without that content. It is cleared when a node has stored the new version.
 	Renumbered bool `json:",omitempty"`
+	// Late is set from the resending of the record until all members have stored it. See Manager.stampLateRecord.
+	Late bool `json:",omitempty" since:"15"`
 	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
 	HolderHad uint64 `json:",omitempty"`
 	// HolderLacks is set if the holder has joined without this version, until another node has reported it.
@@ -223,7 +225,7 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	if work.Term == 0 && m.isWork(ev) {
 		work = branch{old, next.Term}
 	}
-	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work, HolderHad: m.storedGeneration(ev.Service, next.Holder)})
+	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work, Late: m.VMRecords[ev.Service].Late, HolderHad: m.storedGeneration(ev.Service, next.Holder)})
 	m.Services[ev.Service].DefinedOn = next.Holder
 	m.markWatched(ev.Service)
 	m.do(StoreRecords{Records: []RecordData{{ev.Service, next, ev.Sealed}}})
@@ -277,12 +279,14 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 			} else {
 				m.recordStored(name, ev.Node, theirs)
 			}
+			m.stampLateRecord(name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
 		m.supersedeHolder(name)
 	}
 	if len(ev.Sent) > 0 {
+		m.markLate(ev.Sent)
 		m.do(StoreRecords{Records: ev.Sent, Resent: true})
 	}
 	switch {

@@ -53,6 +53,15 @@ func (m *Manager) restoreWatchdogs() {
 	}
 }
 
+// forgetUnconfirmedWatchdog handles a member that is lost before it has reported. If it had left services behind without
+// a watchdog, it may still be in maintenance mode, which only its report rules out.
+func (m *Manager) forgetUnconfirmedWatchdog(id cluster.NodeID) {
+	unconfirmed := m.Quorate && !m.node(id).hasReported() && m.Watchdogs[id] == 0
+	if unconfirmed && m.protocol >= featureUnconfirmedWatchdog {
+		m.node(id).Watchdog = 0
+	}
+}
+
 // weaker reports whether a watchdog timeout promises less than an earlier one. 0 promises nothing.
 func weaker(timeout, earlier int64) bool { return earlier != 0 && (timeout == 0 || timeout > earlier) }
 

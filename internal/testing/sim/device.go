@@ -109,8 +109,8 @@ func (s *Sim) recount() {
 		} else if h.corosync && !s.set.hasWitness() {
 			_ = h.StoreEpoch(context.Background(), h.disk.record.EpochStamp()) // as every heartbeat does
 		}
-		if p := h.proc; p != nil && p.hasQuorum() && h.hangs <= s.now {
-			h.RaiseSerial(p.core.Manager().StoredSerial())
+		if p := h.proc; p != nil && h.hangs <= s.now {
+			h.RaiseSerial(p.core.StoredSerial())
 		}
 		s.reportDevice(h)
 		h.recount()

@@ -116,8 +116,7 @@ func (s *Sim) sampleFaults() {
 }
 
 // noteFaults records the faults that a host and its guests have now. Storage counts only if a guest suffers from it.
-// The absence of a cmand that has left on purpose is not a fault, unless it was isolated in maintenance mode:
-// the others then miss that node, and the administrator has it fenced by ending the mode.
+// The absence of a cmand that has left on purpose is not a fault, unless process.leavesUnheard held.
 func (s *Sim) noteFaults(h *host) {
 	p := h.proc
 	absent := p == nil || p.stalledUntil > s.now || h.ring == nil || h.ring.torn
@@ -143,6 +142,19 @@ func (s *Sim) noteFaults(h *host) {
 	if fault {
 		s.nodeFaultAt[h.ID] = s.now
 	}
+}
+
+// leavesUnheard reports whether the others cannot know that a cmand leaves on purpose, and will fence its node without
+// asking. That happens at the end of maintenance mode, and in a split pair with two_node and no outage_timeout.
+func (p *process) leavesUnheard() bool {
+	fencesBlindly := func(o *host) bool {
+		if o.proc == nil || !o.proc.hasQuorum() {
+			return false
+		}
+		m := o.proc.core.Manager()
+		return m.Conf().TwoNode && m.Conf().OutageTimeout == 0 && m.MustBeFenced(p.h.ID)
+	}
+	return p.h.disarmed && !p.hasQuorum() || slices.ContainsFunc(p.h.s.hosts, fencesBlindly)
 }
 
 // checkHardStop is I20 for a stop without a shutdown. After fault_timeout, the fault must be the guest's own.

@@ -51,7 +51,7 @@ type host struct {
 	expected      int      // votes that corosync has learned to expect
 	registered    bool     // with its storage
 	disarmed      bool     // by maintenance mode, since its boot
-	leftIsolated  bool     // its latest cmand has left in maintenance mode without quorum, so no member has seen that
+	leftIsolated  bool     // see process.leavesUnheard
 	switchedAt    int64    // when disarmed last changed
 	unfenced      bool     // since its boot, as it remembers
 	deceived      bool     // an agent said so, and it is not

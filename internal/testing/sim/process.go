@@ -348,7 +348,7 @@ func (p *process) end(err error) {
 	}
 	left := errors.Is(err, local.ErrLeft)
 	if left {
-		h.disk.record.Clean, h.leftIsolated = true, h.disarmed && !p.hasQuorum()
+		h.disk.record.Clean, h.leftIsolated = true, p.leavesUnheard()
 	} else {
 		for _, o := range p.tasks {
 			o.cancel()
