@@ -191,7 +191,7 @@ func (c *Core) recordRole(name string) (cluster.RecordRole, bool) {
 // record that has the same Holder and Term.
 func roleChanged(before, now cluster.RecordRole) bool {
 	if before.Version.Term == now.Version.Term && before.Version.Holder == now.Version.Holder {
-		before.Version = now.Version
+		before.Version, before.OnlySource = now.Version, now.OnlySource
 	}
 	return before != now
 }

@@ -65,7 +65,7 @@ func (m *Manager) dropProtocol15() {
 		n.Size = n.Size.withoutHugePages()
 	}
 	for name, r := range m.VMRecords {
-		r.Late = false
+		r.Late, r.CreatedIn = false, ""
 		m.VMRecords[name] = r
 	}
 	for _, w := range m.Timers {

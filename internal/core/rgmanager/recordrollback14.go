@@ -68,7 +68,6 @@ func (m *Manager) supersedeHolder(name string) {
 // storedGeneration returns the latest generation of a VM record that a node is known to have stored, or 0.
 func (m *Manager) storedGeneration(name string, id cluster.NodeID) uint64 {
 	switch r := m.VMRecords[name]; {
-	case !m.infersRollbacks():
 	case r.Stored.Has(id):
 		return r.Version.Generation
 	case r.Version.Holder == id:

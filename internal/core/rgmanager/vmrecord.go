@@ -22,6 +22,8 @@ type vmRecord struct {
 	// Renumbered is set when Manager.renumber gives the unchanged content a new version, which is announced
 	// without that content. It is cleared when a node has stored the new version.
 	Renumbered bool `json:",omitempty"`
+	// CreatedIn is the boot ID of the holder that has created this version, until a node has stored it.
+	CreatedIn string `json:",omitempty" since:"15"`
 	// Late is set from the resending of the record until all members have stored it. See Manager.stampLateRecord.
 	Late bool `json:",omitempty" since:"15"`
 	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
@@ -96,7 +98,7 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	if startsElsewhere := s.Job != nil && s.Job.Phase == starting && s.Job.Node != id; startsElsewhere && m.holder(name) == id {
 		return cluster.RecordRole{}, false
 	}
-	version := m.VMRecords[name].Version
+	version, createdIn := m.VMRecords[name].Version, m.VMRecords[name].CreatedIn
 	// Before a start, every node is probed for the VM and reports any edit of its definition. An edit is
 	// therefore allowed even if some members have not yet confirmed that they do not run the VM.
 	seenRunning := s.Owner != 0 || s.UnmanagedOn != 0 || s.State == cluster.Failed
@@ -107,14 +109,15 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	// The last of several copies is not the VM unless the cluster adopts it, which clears the alarm.
 	duplicated := len(s.DuplicateOn) > 1
 	return cluster.RecordRole{
-		Version:   version,
-		Holder:    m.holder(name) == id,
-		SoleOwner: slices.Equal(s.MayRun, cluster.NodeIDs{id}) && !duplicated,
-		Editable:  editable,
-		Quiet:     s.Job == nil && !s.MayRun.Has(id) && !s.Frozen && !unwatched,
-		Unwatched: unwatched,
-		Disabled:  s.State == cluster.Disabled,
-		Offered:   editable && m.unattended(s) && m.editors(s).Has(id),
+		Version:    version,
+		OnlySource: createdIn != "" && createdIn == m.node(id).BootID,
+		Holder:     m.holder(name) == id,
+		SoleOwner:  slices.Equal(s.MayRun, cluster.NodeIDs{id}) && !duplicated,
+		Editable:   editable,
+		Quiet:      s.Job == nil && !s.MayRun.Has(id) && !s.Frozen && !unwatched,
+		Unwatched:  unwatched,
+		Disabled:   s.State == cluster.Disabled,
+		Offered:    editable && m.unattended(s) && m.editors(s).Has(id),
 	}, true
 }
 
@@ -225,7 +228,13 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	if work.Term == 0 && m.isWork(ev) {
 		work = branch{old, next.Term}
 	}
-	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work, Late: m.VMRecords[ev.Service].Late, HolderHad: m.storedGeneration(ev.Service, next.Holder)})
+	r := vmRecord{Version: next, Branch: work, Late: m.VMRecords[ev.Service].Late}
+	if m.infersRollbacks() {
+		r.HolderHad = m.storedGeneration(ev.Service, next.Holder)
+	} else {
+		r.CreatedIn = m.node(next.Holder).BootID
+	}
+	m.setVMRecord(ev.Service, r)
 	m.Services[ev.Service].DefinedOn = next.Holder
 	m.markWatched(ev.Service)
 	m.do(StoreRecords{Records: []RecordData{{ev.Service, next, ev.Sealed}}})
@@ -313,7 +322,7 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 		r = vmRecord{Version: version, HolderLacks: reported && m.infersRollbacks()}
 	}
 	othersWait := r.Renumbered
-	r.Stored, r.Renumbered = r.Stored.With(id), false
+	r.Stored, r.Renumbered, r.CreatedIn = r.Stored.With(id), false, ""
 	if m.setVMRecord(name, r); othersWait {
 		m.resendRecords([]string{name}, 0)
 	}

@@ -53,6 +53,8 @@ type RecordRole struct {
 	Unwatched bool          // the VM has been outside cluster.conf, and the holder has not looked at it since
 	// Offered is set if the VM is down and its holder is off. The node then keeps a definition for virsh edit.
 	Offered bool
+	// OnlySource is set if no node has stored the newest generation, and this node has not rebooted since it created it.
+	OnlySource bool
 	// HolderAbsent is set for a disabled VM if the holder of its newest generation is not a member.
 	HolderAbsent bool
 }

@@ -51,7 +51,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		return nil, Soon, err
 	}
 	name, located := svc.FullName(), true
-	wentBack := !local.Running && k.Store.lost(name, role.Version) && !k.isInstalled(svc, local, role.Version)
+	wentBack := !local.Running && !role.OnlySource && k.Store.lost(name, role.Version) && !k.isInstalled(svc, local, role.Version)
 	switch {
 	case role.Holder && !wentBack && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
 		located = k.learnStorage(ctx, svc, &local)

@@ -35,7 +35,7 @@ type Store struct {
 	mu           sync.Mutex
 	stored       map[string]cluster.RecordVersion // the versions on disk, by service
 	fingerprints map[string]fingerprint           // UUID and disk images of each stored record, by service
-	basis        map[string][]generation              // see basis.go
+	basis        map[string][]generation          // see basis.go
 	unsaved      map[string]Encoded               // received but not yet written; newer than stored
 	received     chan struct{}                    // closed and replaced by Receive, to wake Await
 }
