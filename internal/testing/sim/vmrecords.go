@@ -113,13 +113,15 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 }
 
 // recordLost reports whether the newest record of a VM exists only on nodes that will not return, or was wiped.
+// It is also lost if no node had stored it when its holder rebooted.
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 	r := m.VMRecords[name]
 	tookItAlong := func(h *host) bool {
 		staysAway := h.gone || m.Conf().NodeByID(h.ID) == nil
 		return staysAway && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version))
 	}
-	lost := slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name) || s.destroyedByRestore(name, r.Version)
+	onlyInMemory := r.CreatedIn != "" && m.Nodes[r.Version.Holder] != nil && m.Nodes[r.Version.Holder].BootID != r.CreatedIn
+	lost := onlyInMemory || slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name) || s.destroyedByRestore(name, r.Version)
 	return lost && s.recordAway(m, name) && !s.wasAbandoned(m, name)
 }
 
