@@ -19,6 +19,7 @@ import (
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/resolve"
 )
 
 // Host is the cluster node on which a configuration is checked.
@@ -44,7 +45,7 @@ var Remote *Host
 // ThisHost returns the local host, whose cluster.conf is in configDir.
 func ThisHost(configDir string) *Host {
 	return &Host{
-		Name: os.Hostname, Addresses: net.InterfaceAddrs, Resolve: net.DefaultResolver.LookupHost, Group: user.LookupGroup,
+		Name: os.Hostname, Addresses: net.InterfaceAddrs, Resolve: resolve.Strings, Group: user.LookupGroup,
 		Fence: &fence.Fencer{Path: os.Getenv("PATH") + ":/usr/sbin:/sbin"},
 		Key:   filepath.Join(configDir, "authkey"), Home: rootsHome(), Autostart: "/etc/libvirt/qemu/autostart", Resources: resource.AgentDir, Root: "/",
 		Watchdog: "/dev/watchdog",

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -15,14 +14,13 @@ import (
 	"time"
 
 	"fangnetz/internal/host/ringrules"
+	"fangnetz/internal/sys/resolve"
 )
 
 // resolver resolves a node's host name to addresses.
 type resolver func(ctx context.Context, name string) ([]netip.Addr, error)
 
-func lookup(ctx context.Context, name string) ([]netip.Addr, error) {
-	return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
-}
+func lookup(ctx context.Context, name string) ([]netip.Addr, error) { return resolve.Host(ctx, name) }
 
 // Addresses maps the host names of nodes in cluster.conf to IP addresses.
 type Addresses map[string]netip.Addr
