@@ -364,7 +364,8 @@ var exemptions = []exemption{
 			restored := func(id cluster.NodeID) bool {
 				return s.host(id).diskReplaced && (!s.set.hasWitness() || s.witnessOutdated())
 			}
-			return until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored)
+			awaitedStamp := s.set.hasWitness() && c.host != nil && c.host.disarmed // as maintenance mode does
+			return !awaitedStamp && (until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored))
 		},
 	}, {
 		name: "setting-overwritten", from: []check{i11Restore},
