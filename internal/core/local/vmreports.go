@@ -47,6 +47,9 @@ func (c *Core) reportRecords(ev rgmanager.Event) {
 		next.Stored = map[string]cluster.RecordVersion{}
 	}
 	for _, name := range report.Missing {
+		if c.records.stored[name].Holder == c.local {
+			c.touch(name) // the VM's state in this node's libvirt may be outdated
+		}
 		delete(c.records.stored, name)
 		delete(next.Stored, name)
 	}
