@@ -237,7 +237,12 @@ func (r *Replica) endViewChange() {
 	if first.Blank {
 		view.LastKnown = change.lastKnown()
 	}
-	r.membership(view, restarted)
+	view = r.members(view, restarted)
+	if view.Lapsed && view.Protocol >= rgmanager.FeatureSilentMember {
+		// A member without a hello may have newer state, so its vote must not complete a new quorum.
+		view.Members = slices.DeleteFunc(view.Members, func(m rgmanager.Member) bool { _, answered := change.hellos[m.Node]; return !answered })
+	}
+	r.step(view)
 	backlog := r.backlog
 	r.backlog = nil
 	for _, d := range backlog {

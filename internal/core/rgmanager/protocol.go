@@ -33,6 +33,9 @@ const (
 	featureSparedGuests        = 15 // a lost node is not fenced once it is found to have left with its guests
 )
 
+// FeatureSilentMember is the protocol from which a member that has not answered a view change is left out of a new quorum.
+const FeatureSilentMember = 15
+
 // ComparesDevices reports whether all members support featureDevices.
 func (m *Manager) ComparesDevices() bool { return m.protocol >= featureDevices }
 
