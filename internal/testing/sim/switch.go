@@ -87,7 +87,9 @@ func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fenc
 }
 
 func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence) error {
-	if a.Op != (rgmanager.Op{}) { // else an administrator runs fence_node
+	// A cmand that wakes from a stall can still be waiting for the watchdog of a node that has long rejoined.
+	onlyWaits := device == "watchdog" && victim.proc != nil && victim.proc.hasQuorum()
+	if a.Op != (rgmanager.Op{}) && !onlyWaits { // without Op, an administrator runs fence_node
 		h.s.checkFenced(victim, h.host)
 	}
 	act := func(hit *host) {
