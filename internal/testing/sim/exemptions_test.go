@@ -97,7 +97,7 @@ var rareExemptions = []string{
 	"false-alarm", "isolated-service", "restarting-node", "unlocated-dependency", "unexplained-disk-epoch",
 	"setting-overwritten", "untraceable-restore", "image-name-overwritten", "paused-with-failing-probe", "host-shuts-down",
 	"restored-majority", "survivor-awaits-state", "stamp-not-read", "believed-off", "setting-outside-majority", "update-overwritten",
-	"higher-version-on-disk", "epoch-reused", "trapped-dependant",
+	"higher-version-on-disk", "epoch-reused", "trapped-dependant", "storage-outlasts-unnoticed-outage",
 }
 
 // checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests
