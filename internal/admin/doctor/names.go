@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"fangnetz/internal/host/ringrules"
 
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/resolve"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -68,9 +67,7 @@ func (h *host) name(ctx context.Context, out *notes, name string) {
 }
 
 // listed reports whether /etc/hosts has a name or an address.
-func (h *host) listed(word string) bool {
-	return slices.ContainsFunc(lines(h.read("/etc/hosts")), func(line string) bool { return slices.Contains(strings.Fields(line), word) })
-}
+func (h *host) listed(word string) bool { return resolve.Listed(h.read("/etc/hosts"), word) }
 
 var errLoopback = errors.New("the name has only a loopback address, which other nodes cannot reach")
 

@@ -15,6 +15,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/sys/resolve"
 )
 
 // Options configures corosync and the location of its files.
@@ -138,7 +139,7 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 		reloadLock:   make(chan struct{}, 1),
 		changed:      make(chan struct{}, 1),
 		newView:      make(chan struct{}, 1),
-		resolve:      lookup,
+		resolve:      resolve.Host,
 		wanted:       o.Ring,
 		applied:      o.Ring,
 		known:        KnownAddresses(o.RunDir, o.StateDir),

@@ -20,8 +20,6 @@ import (
 // resolver resolves a node's host name to addresses.
 type resolver func(ctx context.Context, name string) ([]netip.Addr, error)
 
-func lookup(ctx context.Context, name string) ([]netip.Addr, error) { return resolve.Host(ctx, name) }
-
 // Addresses maps the host names of nodes in cluster.conf to IP addresses.
 type Addresses map[string]netip.Addr
 
@@ -36,7 +34,7 @@ const (
 // Locate returns the addresses that corosync would use for nodes with these names. `known` holds the nodes'
 // previous addresses.
 func Locate(ctx context.Context, names []string, known Addresses) Addresses {
-	at, _ := locate(ctx, lookup, names, known, false)
+	at, _ := locate(ctx, resolve.Host, names, known, false)
 	return at
 }
 

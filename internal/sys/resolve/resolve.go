@@ -3,6 +3,7 @@ package resolve
 
 import (
 	"context"
+	"iter"
 	"net"
 	"net/netip"
 	"os"
@@ -18,7 +19,7 @@ func Host(ctx context.Context, name string) ([]netip.Addr, error) {
 		return found, nil
 	}
 	text, _ := os.ReadFile("/etc/hosts") // without the file, the resolver's error stands
-	if found = listed(string(text), name); len(found) == 0 {
+	if found = addressesOf(string(text), name); len(found) == 0 {
 		return nil, err
 	}
 	return found, nil
@@ -34,17 +35,38 @@ func Strings(ctx context.Context, name string) ([]string, error) {
 	return addresses, err
 }
 
-// listed returns the addresses that a hosts file gives a name.
-func listed(hosts, name string) (found []netip.Addr) {
-	for line := range strings.Lines(hosts) {
-		line, _, _ = strings.Cut(line, "#")
-		words := strings.Fields(line)
-		if len(words) < 2 || !slices.ContainsFunc(words[1:], func(w string) bool { return strings.EqualFold(w, name) }) {
-			continue
+// Listed reports whether a hosts file has a name or an address.
+func Listed(hosts, word string) bool {
+	for address := range entries(hosts) {
+		if address.String() == word {
+			return true
 		}
-		if a, err := netip.ParseAddr(words[0]); err == nil {
-			found = append(found, a)
+	}
+	return len(addressesOf(hosts, word)) > 0
+}
+
+// addressesOf returns the addresses that a hosts file gives a name.
+func addressesOf(hosts, name string) (found []netip.Addr) {
+	for address, names := range entries(hosts) {
+		if slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) }) {
+			found = append(found, address)
 		}
 	}
 	return found
+}
+
+// entries yields the address and the names of each valid line of a hosts file.
+func entries(hosts string) iter.Seq2[netip.Addr, []string] {
+	return func(yield func(netip.Addr, []string) bool) {
+		for line := range strings.Lines(hosts) {
+			line, _, _ = strings.Cut(line, "#")
+			words := strings.Fields(line)
+			if len(words) < 2 {
+				continue
+			}
+			if a, err := netip.ParseAddr(words[0]); err == nil && !yield(a, words[1:]) {
+				return
+			}
+		}
+	}
 }

@@ -24,8 +24,15 @@ func TestListed(t *testing.T) {
 			fmt.Fprintf(&hosts, []string{"%s node1\n", " %s\thost1 NODE1#alias\r\n"}[r.IntN(2)], a)
 			want = append(want, a)
 		}
-		if got := listed(hosts.String(), "node1"); !slices.Equal(got, want) {
+		if got := addressesOf(hosts.String(), "node1"); !slices.Equal(got, want) {
 			t.Fatalf("%q gives %v; want %v", hosts.String(), got, want)
+		}
+		if got := Listed(hosts.String(), "node1"); got != (len(want) > 0) {
+			t.Fatalf("%q lists node1: %t", hosts.String(), got)
+		}
+		first := netip.MustParseAddr("10.0.0.1")
+		if got := Listed(hosts.String()+"# 10.0.0.1 node1\n", "10.0.0.1"); got != slices.Contains(want, first) {
+			t.Fatalf("%q lists %v: %t", hosts.String(), first, got)
 		}
 	}
 }
