@@ -25,14 +25,15 @@ type checks struct {
 	fencer        map[cluster.NodeID]round  // by victim
 	formedAt      int64                     // when a cluster last formed
 
-	usage             usage                  // of the exemptions
-	disturbances      map[scope]period       // that have not ended
-	abandoned         map[string]abandonment // by VM
-	overwritten       map[string]bool        // the hashes of the VM records that a restored backup has replaced
-	overwrittenWrites map[string]int         // the result of recordedWrites before the restores
-	unwitnessed       []acknowledgement      // that the witness need not know yet, oldest first
-	witnessed         map[string]int         // by VM: the newest TPM state that the witness must know
-	untraceable       map[string]int         // by VM: the acknowledged TPM state at the latest restore, if the image lacked only unwitnessed ones
+	usage             usage                         // of the exemptions
+	disturbances      map[scope]period              // that have not ended
+	abandoned         map[string]abandonment        // by VM
+	createdIn         map[cluster.RecordVersion]int // the boot of its holder in which a generation was created
+	overwritten       map[string]bool               // the hashes of the VM records that a restored backup has replaced
+	overwrittenWrites map[string]int                // the result of recordedWrites before the restores
+	unwitnessed       []acknowledgement             // that the witness need not know yet, oldest first
+	witnessed         map[string]int                // by VM: the newest TPM state that the witness must know
+	untraceable       map[string]int                // by VM: the acknowledged TPM state at the latest restore, if the image lacked only unwitnessed ones
 
 	forks     map[location]bool // the copies that an undetectable lie has left running
 	lies      map[string]int64  // machines that ran twice because of a lie: when that began
@@ -67,7 +68,7 @@ type mark struct{ applied uint64 }
 
 func newChecks() checks {
 	return checks{usage: usage{}, disturbances: map[scope]period{}, abandoned: map[string]abandonment{},
-		overwritten: map[string]bool{}, witnessed: map[string]int{}, overwrittenWrites: map[string]int{},
+		createdIn: map[cluster.RecordVersion]int{}, overwritten: map[string]bool{}, witnessed: map[string]int{}, overwrittenWrites: map[string]int{},
 		exits: map[member]cluster.Reason{}, activeConfigs: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		forks: map[location]bool{}, lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),

@@ -56,12 +56,14 @@ const (
 	i16EvictedVM        check = "I16: a VM on an evicted node"
 	i16EvictedGuest     check = "I16: a guest without a fault on an evicted node"
 	i16Stop             check = "I16: a stop of a running VM through libvirtd"
+	i17Destroyed        check = "I17: a service that ends without a graceful stop"
 	i18Predicted        check = "I18: a request or a crash of a node"
 	i18Protection       check = "I18: a started service on a node whose failure is predicted"
 	i18Outcome          check = "I18: a predicted failover"
 	i18Owner            check = "I18: the node that a dry run names"
 	i19Restore          check = "I19: a recorded image when a backup is restored"
 	i20Exit             check = "I20: a service that an exiting cmand destroys"
+	i20Harm             check = "I20: a VM that is switched off hard, or whose node is fenced"
 	i26Armed            check = "I26: a sample of a managed service on a host without an armed watchdog"
 	i27Outlasted        check = "I27: harm to a node during or after an outage that ends in time"
 	i21OneNode          check = "I21: a reboot by plan, against each other node"
@@ -106,7 +108,7 @@ type subject struct {
 	pinned        []string         // by the protection report
 	request       *request
 	requestID     string
-	operation     string // start, stop or migrate
+	operation     string // start, stop or migrate; for I20, evict, reset or a fence device
 	unavoidable   bool   // the stop has no alternative
 	hard          bool   // the stop is forced
 	view          *rgmanager.View

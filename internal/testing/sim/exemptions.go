@@ -506,6 +506,30 @@ var exemptions = []exemption{
 			core := c.process.core
 			return fails && (core.Manager() == nil || len(core.Members()) > 1 && !core.OnlyRuns())
 		},
+	}, {
+		name: "left-unheard", from: []check{i17Destroyed, i20Harm},
+		reason:  "With two_node and no outage_timeout, a node fences its lost peer at once, and cannot learn that it has left with a frozen guest.",
+		ends:    "when the peer's cmand starts again",
+		applies: func(s *Sim, c subject) bool { return !s.planned.promised && c.host.unguarded() && c.host.leftUnheard },
+	}, {
+		name: "stalled-fencer", from: []check{i20Harm},
+		reason: "A cmand that wakes from a stall finishes its wait for the watchdog of a node that has rejoined. The wait switches nothing off.",
+		ends:   "60 s after the stall",
+		applies: func(s *Sim, c subject) bool {
+			rejoined := c.host.proc != nil && c.host.proc.hasQuorum()
+			return c.operation == "watchdog" && rejoined && c.other.proc != nil && s.recent(c.other.proc.stalledUntil)
+		},
+	}, {
+		name: "added-in-absence", from: []check{i26Armed},
+		reason: "No quorum relies on a watchdog for a VM that it has added in its host's absence. I1 checks that.",
+		ends:   "when that host has the new cluster.conf",
+		applies: func(s *Sim, c subject) bool {
+			known := s.settings(c.host.disk.conf).conf
+			if p := c.host.proc; p != nil {
+				known = p.core.Conf()
+			}
+			return isVM(c.service) && known.Service(c.service) == nil
+		},
 	},
 
 	// I16 to I18, and drains.

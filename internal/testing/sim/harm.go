@@ -116,7 +116,8 @@ func (s *Sim) sampleFaults() {
 }
 
 // noteFaults records the faults that a host and its guests have now. Storage counts only if a guest suffers from it.
-// The absence of a cmand that has left on purpose is not a fault, unless process.leavesUnheard held.
+// The absence of a cmand that has left on purpose is not a fault, unless it was isolated in maintenance mode:
+// the others then miss that node, and the administrator has it fenced by ending the mode.
 func (s *Sim) noteFaults(h *host) {
 	p := h.proc
 	absent := p == nil || p.stalledUntil > s.now || h.ring == nil || h.ring.torn
@@ -144,8 +145,8 @@ func (s *Sim) noteFaults(h *host) {
 	}
 }
 
-// leavesUnheard reports whether the others cannot know that a cmand leaves on purpose, and will fence its node without
-// asking. That happens at the end of maintenance mode, and in a split pair with two_node and no outage_timeout.
+// leavesUnheard reports whether the peer in a split pair cannot know that a cmand leaves on purpose, and will fence its
+// node without asking.
 func (p *process) leavesUnheard() bool {
 	fencesBlindly := func(o *host) bool {
 		if o.proc == nil || !o.proc.hasQuorum() {
@@ -154,14 +155,14 @@ func (p *process) leavesUnheard() bool {
 		m := o.proc.core.Manager()
 		return m.Conf().TwoNode && m.Conf().OutageTimeout == 0 && m.MustBeFenced(p.h.ID)
 	}
-	return p.h.disarmed && !p.hasQuorum() || slices.ContainsFunc(p.h.s.hosts, fencesBlindly)
+	return slices.ContainsFunc(p.h.s.hosts, fencesBlindly)
 }
 
 // checkHardStop is I20 for a stop without a shutdown. After fault_timeout, the fault must be the guest's own.
 func (s *Sim) checkHardStop(h *host, a rgmanager.Stop) {
 	r := h.Runs[a.Service]
 	if !a.Guarded || r == nil {
-		s.checkHarm(h, a.Service, "its node is told to")
+		s.checkHarm(subject{host: h, service: a.Service}, "its node is told to")
 		return
 	}
 	s.checkOutlasted(h, a.Service+" is destroyed after fault_timeout")
@@ -171,20 +172,21 @@ func (s *Sim) checkHardStop(h *host, a rgmanager.Stop) {
 	}
 }
 
-// checkFenced is I20 for the guests of a host that the cluster fences or evicts.
-func (s *Sim) checkFenced(victim, by *host) {
+// checkFenced is I20 for the guests of a host that the cluster fences with a device, or evicts.
+func (s *Sim) checkFenced(victim, by *host, operation string) {
 	for _, name := range victim.Names() {
-		s.checkHarm(victim, name, fmt.Sprintf("node %d fences its node", by.ID))
+		s.checkHarm(subject{host: victim, other: by, service: name, operation: operation}, fmt.Sprintf("node %d fences its node", by.ID))
 	}
 }
 
 // checkHarm fails if a guest runs on a host that has had no fault in the last minute.
-func (s *Sim) checkHarm(h *host, name string, how string) {
-	if h.Runs[name] == nil || !isVM(name) {
+func (s *Sim) checkHarm(c subject, how string) {
+	h := c.host
+	if h.Runs[c.service] == nil || !isVM(c.service) {
 		return
 	}
 	s.noteFaults(h)
-	if !s.recent(s.nodeFaultAt[h.ID]) {
-		s.fail("I20", "%s is switched off on node %d, which has no fault: %s", name, h.ID, how)
+	if s.violated(i20Harm, c, !s.recent(s.nodeFaultAt[h.ID])) {
+		s.fail("I20", "%s is switched off on node %d, which has no fault: %s", c.service, h.ID, how)
 	}
 }

@@ -51,7 +51,8 @@ type host struct {
 	expected      int      // votes that corosync has learned to expect
 	registered    bool     // with its storage
 	disarmed      bool     // by maintenance mode, since its boot
-	leftIsolated  bool     // see process.leavesUnheard
+	leftIsolated  bool     // in maintenance mode
+	leftUnheard   bool     // see process.leavesUnheard
 	switchedAt    int64    // when disarmed last changed
 	unfenced      bool     // since its boot, as it remembers
 	deceived      bool     // an agent said so, and it is not

@@ -83,10 +83,10 @@ func (s *Sim) checkDestroyed(h *host, service, how string) {
 	}
 	s.checkOutlasted(h, service+" is destroyed: "+how)
 	s.checkSpared(h, service+" is destroyed: "+how)
-	if !s.hasFault(h) {
+	if s.violated(i17Destroyed, subject{host: h}, !s.hasFault(h)) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
 	}
-	s.checkHarm(h, service, how)
+	s.checkHarm(subject{host: h, service: service}, how)
 }
 
 // checkStopOrder fails if a leaving node stops a service before what needs it there.

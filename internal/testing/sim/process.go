@@ -348,7 +348,8 @@ func (p *process) end(err error) {
 	}
 	left := errors.Is(err, local.ErrLeft)
 	if left {
-		h.disk.record.Clean, h.leftIsolated = true, p.leavesUnheard()
+		h.disk.record.Clean = true
+		h.leftIsolated, h.leftUnheard = h.disarmed && !p.hasQuorum(), p.leavesUnheard()
 	} else {
 		for _, o := range p.tasks {
 			o.cancel()

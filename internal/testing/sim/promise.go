@@ -16,20 +16,15 @@ func (s *Sim) checkPromise() {
 			continue
 		}
 		c := s.settings(h.disk.conf).conf
-		known := c
-		if h.proc != nil {
-			known = h.proc.core.Conf()
-		}
 		for _, o := range s.hosts { // the host may have been unable to store the removal of a VM
 			if newer := s.settings(o.disk.conf).conf; newer.Version > c.Version {
 				c = newer
 			}
 		}
-		// No quorum relies on a watchdog for a VM that it has added in the host's absence. I1 checks that.
-		managed := slices.DeleteFunc(h.Names(), func(name string) bool { return c.Service(name) == nil || isVM(name) && known.Service(name) == nil })
+		managed := slices.DeleteFunc(h.Names(), func(name string) bool { return c.Service(name) == nil })
 		relying := s.relyOnWatchdog(h)
 		for _, name := range managed {
-			if s.violated(i26Armed, subject{host: h, run: h.Runs[name], quorum: relying}, len(relying) > 0) {
+			if s.violated(i26Armed, subject{host: h, service: name, run: h.Runs[name], quorum: relying}, len(relying) > 0) {
 				s.fail("I26", "node %d runs %s without a watchdog, and a quorum of %v would rely on one", h.ID, name, relying)
 			}
 		}

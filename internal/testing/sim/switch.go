@@ -87,10 +87,8 @@ func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fenc
 }
 
 func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence) error {
-	// A cmand that wakes from a stall can still be waiting for the watchdog of a node that has long rejoined.
-	onlyWaits := device == "watchdog" && victim.proc != nil && victim.proc.hasQuorum()
-	if a.Op != (rgmanager.Op{}) && !onlyWaits { // without Op, an administrator runs fence_node
-		h.s.checkFenced(victim, h.host)
+	if a.Op != (rgmanager.Op{}) { // else an administrator runs fence_node
+		h.s.checkFenced(victim, h.host, device)
 	}
 	act := func(hit *host) {
 		if manual := a.Op == (rgmanager.Op{}); manual || hit != victim { // not the cluster's decision
@@ -241,7 +239,7 @@ func (h powerSwitch) Evict(_ context.Context, id cluster.NodeID) error {
 	if !h.reaches(victim) {
 		return errSilent
 	}
-	h.s.checkFenced(victim, h.host)
+	h.s.checkFenced(victim, h.host, "evict")
 	victim.loseRing()
 	return nil
 }

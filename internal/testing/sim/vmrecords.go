@@ -92,6 +92,9 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	m := p.core.Manager()
 	if changed, ok := ev.(rgmanager.RecordChanged); ok {
 		s.noteAdoptedCopy(m, changed)
+		if v := m.VMRecords[changed.Service].Version; v.Holder == changed.Node && v.Hash == changed.Hash && s.createdIn[v] == 0 {
+			s.createdIn[v] = s.host(v.Holder).Boots
+		}
 	}
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
@@ -120,7 +123,8 @@ func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 		staysAway := h.gone || m.Conf().NodeByID(h.ID) == nil
 		return staysAway && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version))
 	}
-	onlyInMemory := r.CreatedIn != "" && m.Nodes[r.Version.Holder] != nil && m.Nodes[r.Version.Holder].BootID != r.CreatedIn
+	holderRebooted := s.createdIn[r.Version] != 0 && s.host(r.Version.Holder).Boots != s.createdIn[r.Version]
+	onlyInMemory := holderRebooted && !slices.ContainsFunc(s.hosts, func(h *host) bool { return s.storedOn(h, name, r.Version) })
 	lost := onlyInMemory || slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name) || s.destroyedByRestore(name, r.Version)
 	return lost && s.recordAway(m, name) && !s.wasAbandoned(m, name)
 }
