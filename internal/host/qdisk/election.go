@@ -173,8 +173,11 @@ func (e *Election) SetQuorateIn(ring uint64) { e.quorateIn = ring }
 // A vote could then hide the loss from cmand, which compares the epochs only when it forms a new quorum.
 func (e *Election) defeatUnseen() bool {
 	lost := e.decision != nil && !e.decision.Won
-	return lost && e.quorateIn != 0 && e.quorateIn < e.decision.Ring
+	return lost && e.quorumPredates(e.decision.Ring)
 }
+
+// quorumPredates reports whether cmand still has a quorum from before the ring with that sequence number.
+func (e *Election) quorumPredates(ring uint64) bool { return e.quorateIn != 0 && e.quorateIn < ring }
 
 // Outdated records that this node's cluster state is outdated and that cmand is waiting for a node with
 // newer state. This node then yields the votes if any node outside its ring has a disk heartbeat.

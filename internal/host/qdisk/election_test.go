@@ -487,6 +487,32 @@ func TestDefeatReachesCmand(t *testing.T) {
 	}
 }
 
+// A node reads a newer epoch only when its peer has already joined its ring again. Then the peer fails.
+func TestEpochFromAnUnfinishedRing(t *testing.T) {
+	for name, finished := range map[string]bool{"cmand has seen the ring": true, "corosync was still forming it": false} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 2, nil)
+			n := w.node(1)
+			n.SetQuorateIn(n.ring.Seq)
+			w.ring(1, 2)
+			w.node(2).RaiseEpochStamp(cluster.EpochStamp{Epoch: 8})
+			if w.run(3 * time.Second); finished {
+				n.SetQuorateIn(n.ring.Seq)
+			}
+			w.node(2).frozen = true
+			w.run(token)
+			w.ring(1)
+			if w.run(token / 2); n.interrupted == finished {
+				t.Errorf("node 1 has lost the votes: %t, want %t: %q", n.interrupted, !finished, n.problem())
+			}
+			n.SetQuorateIn(0)
+			if w.run(2 * token); !w.voters().Has(1) {
+				t.Errorf("node 1 does not vote in the end: %q", n.problem())
+			}
+		})
+	}
+}
+
 // A node that waits for newer state gives the votes back when the current node's disk returns.
 func TestOutdatedNodeYields(t *testing.T) {
 	w := newWorld(t, 2, nil)

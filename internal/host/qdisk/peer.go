@@ -40,9 +40,11 @@ func (e *Election) observe(c Cycle) (down Set) {
 		}
 		p.corrupt = err != nil
 		if !p.corrupt && b.Cluster == e.clusterSum {
-			if b.Ring == e.ring {
+			// A ring that corosync is still forming has told cmand nothing, even if it includes this node.
+			apart := !b.Ring.Members.Has(e.set.Local) || e.quorumPredates(b.Ring.Seq)
+			if b.Ring == e.ring && !apart {
 				e.ahead &^= SetOf(id)
-			} else if e.started && b.Epoch > e.epochStamp.Epoch && !b.Ring.Members.Has(e.set.Local) {
+			} else if e.started && b.Epoch > e.epochStamp.Epoch && apart {
 				e.ahead |= SetOf(id)
 			}
 			e.RaiseEpochStamp(b.epochStamp())
