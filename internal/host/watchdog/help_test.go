@@ -34,6 +34,13 @@ const testTimeout = 2 * time.Second
 // hangLimit ends a wait for something that never happens.
 const hangLimit = 45 * time.Second
 
+// init keeps playHeadless on the first thread, which only an init function can do.
+func init() {
+	if os.Getenv(partVariable) == "headless" {
+		runtime.LockOSThread()
+	}
+}
+
 func TestMain(m *testing.M) {
 	part := os.Getenv(partVariable)
 	switch {
@@ -83,15 +90,6 @@ func playHeadless() {
 		}
 	}()
 	_, _ = os.Stdin.Read(make([]byte, 1)) // when it is told to
-	for unix.Gettid() != os.Getpid() {
-		go func() { // the first thread is to be had by one of them
-			runtime.LockOSThread()
-			if unix.Gettid() == os.Getpid() {
-				_, _, _ = unix.Syscall(unix.SYS_EXIT, 0, 0, 0)
-			}
-		}()
-		time.Sleep(10 * time.Millisecond)
-	}
 	_, _, _ = unix.Syscall(unix.SYS_EXIT, 0, 0, 0)
 }
 
