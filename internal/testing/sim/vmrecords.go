@@ -124,7 +124,7 @@ func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 		return staysAway && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version))
 	}
 	holderRebooted := s.createdIn[r.Version] != 0 && s.host(r.Version.Holder).Boots != s.createdIn[r.Version]
-	onlyInMemory := holderRebooted && !slices.ContainsFunc(s.hosts, func(h *host) bool { return s.storedOn(h, name, r.Version) })
+	onlyInMemory := r.CreatedIn != "" && holderRebooted && !slices.ContainsFunc(s.hosts, func(h *host) bool { return s.storedOn(h, name, r.Version) })
 	lost := onlyInMemory || slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name) || s.destroyedByRestore(name, r.Version)
 	return lost && s.recordAway(m, name) && !s.wasAbandoned(m, name)
 }
