@@ -13,6 +13,7 @@ func TestFilesOfReleases(t *testing.T) {
 	stored.Decodes[storedHold](t, "hold.json")
 	stored.Decodes[storedProofs](t, "fence-tests.json")
 	stored.Decodes[storedIdentities](t, "bmc-identities.json")
+	stored.Decodes[storedLedger](t, "hard-stops.json")
 	stored.Each(t, func(t *testing.T, dir string) {
 		o := Options{StateDir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 		claim, _ := readClaim(o)

@@ -11,6 +11,18 @@ import (
 )
 
 func TestFilesOfReleases(t *testing.T) {
+	stored.EachWith(t, "records/web/basis", func(t *testing.T, dir string) {
+		files := InStateDir(dir, atomicfile.Disk{})
+		basis, err := readBasis(files, "web")
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored.Keeps(t, stored.Read(t, dir, "records/web/basis"), basisContent{format, basis})
+		current, err := Read(files, "web", Current)
+		if got := current.Record.Storage.MediumMount("/iso/a.iso"); err != nil || got != "/iso" {
+			t.Errorf("the share of the CD image is %q, %v; want /iso", got, err)
+		}
+	})
 	stored.Each(t, func(t *testing.T, dir string) {
 		e, err := readRecord(InStateDir(dir, atomicfile.Disk{}), "web", Current)
 		if err != nil {

@@ -1,0 +1,21 @@
+package main
+
+import (
+	"testing"
+
+	"fangnetz/internal/model/alarm"
+	"fangnetz/internal/testing/stored"
+)
+
+func TestFilesOfReleases(t *testing.T) {
+	stored.Decodes[outbox](t, "messages.json")
+	// The file has the number of a severity, and the key of an alarm.
+	for number, want := range []alarm.Severity{alarm.Notice, alarm.Unknown, alarm.Warning, alarm.Critical} {
+		if int(want) != number {
+			t.Errorf("the severity %s has the number %d; release 0.8.0 stored %d", want, int(want), number)
+		}
+	}
+	if got, want := alarm.Key("node_offline", "node2"), "node_offline node2"; got != want {
+		t.Errorf("the key of an alarm is %q; release 0.8.0 stored %q", got, want)
+	}
+}
