@@ -50,7 +50,7 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 	}
 	p.conf = m.Conf()
 	for _, a := range actions {
-		if a.Verb == cluster.Enable && m.ComparesDevices() {
+		if a.Verb == cluster.Enable {
 			m.Step(rgmanager.DevicesReplaced{Service: a.Service, Devices: h.replacements(ctx, a.Service)})
 		}
 	}

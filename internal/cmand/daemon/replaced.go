@@ -39,7 +39,7 @@ func (d *Daemon) replacements(ctx context.Context, service string) []rgmanager.R
 	var members cluster.NodeIDs
 	known := map[string]string{}
 	d.query(ctx, func() {
-		if m := d.core.Manager(); m != nil && m.Quorate && m.ComparesDevices() && m.AtRest(service) {
+		if m := d.core.Manager(); m != nil && m.Quorate && m.AtRest(service) {
 			c, members = d.conf(), d.core.View().Members
 			svc = c.Service(service)
 			maps.Copy(known, m.ServiceDevices(service))

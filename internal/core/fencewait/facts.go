@@ -13,7 +13,7 @@ const linkSkew = 10 * time.Second
 // Facts is all that the decision reads.
 type Facts struct {
 	Conf      *conf.Config
-	AsksFirst bool          // outage_timeout is set, and all members support the rule of grace.go
+	AsksFirst bool          // outage_timeout is set, so the rule of grace.go applies
 	Majority  bool          // the online nodes are a majority of all nodes
 	SinceJoin time.Duration // since a node last joined a pair with a witness; otherwise 0
 

@@ -30,7 +30,7 @@ func TestGrace(t *testing.T) {
 		{"a loss is asked about", Lost, lost(setup, same), Plan{Step: AskNow, Marks: unreached}, MayRejoin},
 		{"so is one before a new quorum", Absent, lost(setup, same), Plan{Step: AskNow, Marks: unreached}, MayRejoin},
 		{"and one in maintenance mode", Reconsidered, lost(setup, same), Plan{Step: AskNow, Marks: unreached}, MayRejoin},
-		{"not with protocol 14", Lost, lost(setup, func(f *Facts) { f.AsksFirst = false }), Plan{Step: FenceNow}, ""},
+		{"not without outage_timeout", Lost, lost(setup, func(f *Facts) { f.AsksFirst = false }), Plan{Step: FenceNow}, ""},
 		{"not with two_node", Lost, lost(twoNode, same), Plan{Step: FenceNow}, ""},
 		{"not after an eviction, or with DLM", Lost, lost(setup, func(f *Facts) { f.Urgent = true }), Plan{Step: FenceNow}, ""},
 		{"not if it ends its guests", Lost, lost(setup, func(f *Facts) { f.KeepsGuests = false }), Plan{Step: FenceNow}, ""},

@@ -238,7 +238,7 @@ func (r *Replica) endViewChange() {
 		view.LastKnown = change.lastKnown()
 	}
 	view = r.members(view, restarted)
-	if view.Lapsed && view.Protocol >= rgmanager.FeatureSilentMember {
+	if view.Lapsed {
 		// A member without a hello may have newer state, so its vote must not complete a new quorum.
 		view.Members = slices.DeleteFunc(view.Members, func(m rgmanager.Member) bool { _, answered := change.hellos[m.Node]; return !answered })
 	}

@@ -3,7 +3,6 @@ package rgmanager
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"fangnetz/internal/core/reason"
@@ -47,7 +46,7 @@ func (m *Manager) Miswired(id cluster.NodeID, method conf.FenceMethod) string {
 	known := wiring.Results{}
 	for by, n := range m.allNodes {
 		if n.Audit != nil {
-			known[by] = m.agreedEvidence(*n.Audit)
+			known[by] = *n.Audit
 		}
 	}
 	if len(known) == 0 {
@@ -58,18 +57,6 @@ func (m *Manager) Miswired(id cluster.NodeID, method conf.FenceMethod) string {
 		return known.Miswired(m.conf, n, tested[0])
 	}
 	return ""
-}
-
-// agreedEvidence returns an audit without the evidence that an older member would ignore.
-func (m *Manager) agreedEvidence(a cluster.Audit) cluster.Audit {
-	if m.protocol < featureRedfishUUID {
-		a.BMCs = maps.Clone(a.BMCs)
-		for key, id := range a.BMCs {
-			id.UUID = ""
-			a.BMCs[key] = id
-		}
-	}
-	return a
 }
 
 // addFencingDefects completes a report with the fence methods that cannot work, even if another method can.

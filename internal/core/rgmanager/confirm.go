@@ -108,5 +108,5 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 	// resets the host only if that fails.
 	own := v.Watchdog
 	m.confirmDown(id)
-	n.ConfirmedOff, n.SelfFenced = n.ConfirmedOff && !own, own && m.protocol >= featureAddedVM
+	n.ConfirmedOff, n.SelfFenced = n.ConfirmedOff && !own, own
 }

@@ -51,7 +51,7 @@ func (m *Manager) enforceDependencies() {
 			m.note(s.Owner, "warning", "Stopping service %s: Dependency missing", s.name)
 			needed := m.Services[s.conf.Depend]
 			planned := !m.shouldRun(needed) || needed.StopRequested || needed.Job != nil && m.requested(needed.Job)
-			m.begin(s, &job{Kind: stop, Origin: s.Owner, FollowsRequest: planned && m.protocol >= featureRequestedStop, Why: reason.New(whyDependsOn, s.conf.Depend)})
+			m.begin(s, &job{Kind: stop, Origin: s.Owner, FollowsRequest: planned, Why: reason.New(whyDependsOn, s.conf.Depend)})
 		}
 	}
 }
@@ -66,7 +66,7 @@ func (m *Manager) dependencyLost(s *service) bool {
 	}
 	stillStopping := o.State == cluster.Stopping && o.Job != nil
 	unprobed := o.State == cluster.Uninitialized && len(o.MayRun) > 0
-	mayReturn := o.State == cluster.Recoverable && len(o.MayRun) > 0 && m.asksFirst()
+	mayReturn := o.State == cluster.Recoverable && len(o.MayRun) > 0 && m.ridesOutages()
 	return o.State != cluster.Started && !stillStopping && !unprobed && !mayReturn
 }
 

@@ -102,7 +102,7 @@ type (
 		// Declined is set with Unstarted if only the administrator can resolve the error.
 		Declined bool `json:",omitempty"`
 		// Lacking is set if the start of a <service> has lacked a device or a link.
-		Lacking bool `json:",omitempty" since:"15"`
+		Lacking bool `json:",omitempty"`
 		// Busy is set if the operation has not begun because the VM is busy, and says with what.
 		Busy string `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
@@ -192,7 +192,7 @@ type (
 		// ByGuest is set if the guest has powered itself off.
 		ByGuest bool `json:",omitempty"`
 		// ByUpdate is cluster.Health.ByUpdate.
-		ByUpdate bool `json:",omitempty" since:"15"`
+		ByUpdate bool `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
@@ -281,7 +281,7 @@ type FindResult struct {
 	// DiskUser names an unmanaged guest on the node that has the VM's UUID or one of its disks.
 	DiskUser string `json:",omitempty"`
 	// DeviceUses lists what uses the file systems of a <service> that does not run on the node.
-	DeviceUses []cluster.DeviceUse `json:",omitempty" since:"15"`
+	DeviceUses []cluster.DeviceUse `json:",omitempty"`
 }
 
 // Definition is the libvirt XML of a VM, as read on one node.

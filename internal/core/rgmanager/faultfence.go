@@ -65,12 +65,9 @@ func (m *Manager) mustRelease(s *service) bool {
 // worthStoppingAgain reports whether a node would be fenced for a failed stop whose cause may have ended.
 func (m *Manager) worthStoppingAgain(s *service) bool {
 	id := s.MayRun[0]
-	futile := isStorageFault
-	if m.protocol >= featureSecondStop {
-		futile = isHungStorage // a probe can fail falsely
-	}
-	mayHaveRecovered := s.State == cluster.Failed && !m.hasProblem(s, id, futile) && m.hostProblem(id) == ""
-	endsUsers := s.isTree() && m.protocol >= featureRequestedStop
+	// Only hung storage makes the stop futile, because a probe can fail falsely.
+	mayHaveRecovered := s.State == cluster.Failed && !m.hasProblem(s, id, isHungStorage) && m.hostProblem(id) == ""
+	endsUsers := s.isTree()
 	return (mayHaveRecovered || endsUsers) && m.node(id).PendingEviction == nil && m.fencingObstacle(id) == ""
 }
 
@@ -233,7 +230,7 @@ func (m *Manager) worksOn(s *service, id cluster.NodeID) bool {
 	if s.Owner != id {
 		return false
 	}
-	leaves := m.savedFromEviction(s, id) || m.protocol >= featureRequestedStop && m.cannotStopTree(id)
+	leaves := m.savedFromEviction(s, id) || m.cannotStopTree(id)
 	return leaves && !m.trapped(s) && s.Impairment.Fault != cluster.FaultDead
 }
 

@@ -24,7 +24,7 @@ func (m *Manager) askOutside(id cluster.NodeID) {
 
 // watchPower begins to ask a victim's fence devices while fence_watchdog waits.
 func (m *Manager) watchPower(id cluster.NodeID) {
-	if m.asksFirst() && len(m.methods(id)) > 1 && !m.timerRuns(powerTimer, id) {
+	if m.ridesOutages() && len(m.methods(id)) > 1 && !m.timerRuns(powerTimer, id) {
 		m.node(id).Victim.Inquiry = m.nextOp()
 		m.startTimer(timing.InquiryPause, powerTimer, id)
 	}
@@ -64,7 +64,7 @@ const (
 )
 
 func (m *Manager) countLoss(id cluster.NodeID) {
-	if n := m.node(id); n.SeenToFail && m.protocol >= featureGrace {
+	if n := m.node(id); n.SeenToFail {
 		n.Losses = append(slices.Clone(n.Losses[max(0, len(n.Losses)+1-flappingLosses):]), m.Now)
 	}
 }

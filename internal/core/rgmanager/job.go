@@ -82,7 +82,7 @@ type job struct {
 	// Forced is set in the disable of clusvcadm --force-off.
 	Forced bool `json:",omitempty"`
 	// FollowsRequest is set if an administrator has stopped or moved the service's dependency, or has changed its resources.
-	FollowsRequest bool `json:",omitempty" since:"15"`
+	FollowsRequest bool `json:",omitempty"`
 	// Awaits lists the predecessors for which the queued start waits. Waited stays set, because a job waits only once.
 	Awaits []string `json:",omitempty"`
 	Waited bool     `json:",omitempty"`
@@ -120,7 +120,7 @@ type job struct {
 	Emigrated bool   `json:",omitempty"`
 	DiskUser  string `json:",omitempty"`
 	// DeviceUsers holds FindResult.DeviceUses by node, in the phase finding.
-	DeviceUsers map[cluster.NodeID][]cluster.DeviceUse `json:",omitempty" since:"15"`
+	DeviceUsers map[cluster.NodeID][]cluster.DeviceUse `json:",omitempty"`
 
 	// postponed is set as the job ends, if it has found the VM busy.
 	postponed bool

@@ -3,7 +3,6 @@ package rgmanager
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"fangnetz/internal/model/cluster"
@@ -64,35 +63,9 @@ func (m *Manager) changesDemand(name string, reported demand) bool {
 	return m.Measures(reported.By, name) || provisional && reported.Memory > s.Demand.Memory
 }
 
-// representable returns the part of a measurement that the cluster's protocol knows.
-func (m *Manager) representable(r Measurement) Measurement {
-	if m.protocol >= featureHugePages {
-		return r
-	}
-	if r.Host != nil {
-		host := r.Host.withoutHugePages()
-		r.Host = &host
-	}
-	r.Sizes = maps.Clone(r.Sizes)
-	for name, size := range r.Sizes {
-		size.HugePages = 0
-		r.Sizes[name] = size
-	}
-	return r
-}
-
-func (h HostSize) withoutHugePages() HostSize {
-	h.HugePages, h.Unmanaged = 0, slices.Clone(h.Unmanaged)
-	for i := range h.Unmanaged {
-		h.Unmanaged[i].HugePages = 0
-	}
-	return h
-}
-
 // News returns the part of a node's measurement that would change the state.
 func (m *Manager) News(id cluster.NodeID, r Measurement) Measurement {
 	news := Measurement{Sizes: map[string]cluster.Size{}}
-	r = m.representable(r)
 	if known := m.node(id).Size; r.Host != nil && (known.Size != r.Host.Size || !slices.Equal(known.Unmanaged, r.Host.Unmanaged)) {
 		news.Host = r.Host
 	}

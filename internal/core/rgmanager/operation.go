@@ -128,7 +128,7 @@ func (m *Manager) stopFailed(s *service, why string) {
 	result := cluster.Aborted
 	m.disown(s, j.Node, cluster.Failed)
 	s.Changed = m.Now
-	s.StopRequested = m.protocol >= featureRequestedStop && m.requested(j)
+	s.StopRequested = m.requested(j)
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
 	if s.Trials.StopUnreliable && m.fencesFor(s) {

@@ -98,7 +98,7 @@ func (m *Manager) outageWait(id cluster.NodeID) time.Duration {
 	if _, known := m.OutageLimits[id]; !known { // the members may have been reinstalled
 		limit = max(m.Outage().Limit, m.node(id).FormerOutageLimit)
 	}
-	return timing.OutageWait(limit, m.resetTime(max(time.Duration(m.node(id).Watchdog)*time.Millisecond, timing.DeviceTimeout)))
+	return timing.OutageWait(limit, timing.ResetTime(max(time.Duration(m.node(id).Watchdog)*time.Millisecond, timing.DeviceTimeout)))
 }
 
 // keepUnknownLimits precedes a change of cluster.conf. An absent node misses a lower outage_timeout.
@@ -121,9 +121,7 @@ func (m *Manager) noteRepair() {
 		return
 	}
 	m.RepairedAt = m.Now
-	if m.protocol >= featureRepairedTimer {
-		maps.DeleteFunc(m.Timers, func(_ uint64, w *timer) bool { return w.Purpose == storageTimer })
-	}
+	maps.DeleteFunc(m.Timers, func(_ uint64, w *timer) bool { return w.Purpose == storageTimer })
 }
 
 // reconnectTime returns how much longer a node may need to reach its storage again after that repair. NFS and iSCSI

@@ -18,7 +18,7 @@ func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
 // mayEject reports whether a job's start may leave out a deleted CD image, because no other node is left that could
 // supply it.
 func (m *Manager) mayEject(s *service, j *job) bool {
-	if m.protocol < featureEmptyDrive || s.conf.VM == nil {
+	if s.conf.VM == nil {
 		return false
 	}
 	online := m.eligible()

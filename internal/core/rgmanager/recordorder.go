@@ -154,18 +154,14 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 // inventoryReported handles the list of VM records that a joining node has stored. A restored node knows which of its
 // own generations it has lost (vmrecord/basis.go). It cannot know that it ran a VM without creating one, so a host that
 // reboots before its first generation stops being the holder.
-func (m *Manager) inventoryReported(ev RecordsReported, had map[string]bool) {
-	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
+func (m *Manager) inventoryReported(ev RecordsReported) {
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
 		m.reconcile(name, ev.Node, ev.Stored[name])
-	}
-	if m.infersRollbacks() {
-		m.inferRollbacks(ev, had, before)
 	}
 	for _, s := range m.order {
 		r := m.VMRecords[s.name]
 		unpublished := s.DefinedOn == ev.Node && r.Version.Holder != ev.Node && !r.Version.IsZero()
-		onlySource := r.Problem != "" || len(r.Stored) == 0 && m.infersRollbacks()
+		onlySource := r.Problem != ""
 		if unpublished && m.node(ev.Node).Rebooted && !onlySource {
 			s.DefinedOn = 0
 		}

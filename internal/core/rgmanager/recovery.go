@@ -52,7 +52,7 @@ func (m *Manager) broken(ev Broken) {
 		m.begin(s, &job{Kind: locateOnly, Origin: ev.Node, Why: reason.New(whyEndedOn, m.nodeName(ev.Node))})
 		return
 	}
-	m.begin(s, &job{Kind: recovery, Origin: s.Owner, FollowsRequest: ev.ByUpdate && m.protocol >= featureRequestedStop,
+	m.begin(s, &job{Kind: recovery, Origin: s.Owner, FollowsRequest: ev.ByUpdate,
 		Why: reason.New(whyStatusCheck, m.nodeName(ev.Node), ev.Reason)})
 }
 

@@ -23,7 +23,6 @@ type DevicesReplaced struct {
 }
 
 // Since returns the protocol version that the event needs.
-func (DevicesReplaced) Since() int   { return featureDevices }
 func (DevicesReplaced) kind() string { return "devices replaced" }
 
 func (e DevicesReplaced) String() string {

@@ -328,7 +328,7 @@ func (m *Manager) planRestart(r Request, s *service) (*job, cluster.Result) {
 // VM.
 func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 	online := m.eligible()
-	chooses := r.Target == 0 && m.protocol >= featureMigrationTarget
+	chooses := r.Target == 0
 	if chooses {
 		r.Target = m.migrationTarget(s)
 	}

@@ -35,7 +35,7 @@ func (m *Manager) raiseSerial(serial Time) {
 // markLate notes the records that are sent again, because a member lacks them.
 func (m *Manager) markLate(sent []RecordData) {
 	for _, data := range sent {
-		if r := m.VMRecords[data.Service]; m.protocol >= featurePromptStamp && m.WritesEpochStamp() && m.RecordNeeded(data.Service) {
+		if r := m.VMRecords[data.Service]; m.WritesEpochStamp() && m.RecordNeeded(data.Service) {
 			r.Late = true
 			m.VMRecords[data.Service] = r
 		}
@@ -84,7 +84,7 @@ func (m *Manager) Restored(id cluster.NodeID) bool { return m.node(id).Restored 
 func (m *Manager) syncedSerial() Time {
 	var serials []Time
 	blank := func(n *node) bool { return n.isMember() && max(n.Brought, n.Stored.Serial) == 0 }
-	reinstalled := m.protocol >= featureBlankPeer && m.anyNode(blank)
+	reinstalled := m.anyNode(blank)
 	for id, n := range m.allNodes {
 		switch holding := m.Roster.Of(id); {
 		case !n.isMember() || holding == epoch.Joining:

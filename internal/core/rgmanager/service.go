@@ -85,7 +85,7 @@ type observed struct {
 	// "recover" if a recovery left the service stopped, and "disable" or "remove" if the stop of such a job failed.
 	StoppedBy kind `json:",omitempty"`
 	// StopRequested is set if the service is failed after a stop that an administrator has caused.
-	StopRequested bool `json:",omitempty" since:"15"`
+	StopRequested bool `json:",omitempty"`
 
 	// MayRun holds every node that may be running the service. The service starts on a node
 	// only when no other node is left in this set.
@@ -132,7 +132,7 @@ type activity struct {
 	Backoff    backoff `json:",omitzero"`
 	FaultTimer Op      `json:",omitzero"`
 	// Starts holds the failed starts of a <service> since it last ran.
-	Starts failedStarts `json:",omitzero" since:"15"`
+	Starts failedStarts `json:",omitzero"`
 	// Unready is set from the expiry of ready_timeout until the guest is ready. It delays nothing.
 	Unready bool `json:",omitempty"`
 	// Boot and Turn are the service's part in the start order.

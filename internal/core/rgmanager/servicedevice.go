@@ -87,7 +87,7 @@ func (m *Manager) mountObstacle(s *service, to cluster.NodeID) string {
 
 // noteDeviceUses keeps a node's answer to the search before a start.
 func (m *Manager) noteDeviceUses(j *job, id cluster.NodeID, uses []cluster.DeviceUse) {
-	if len(uses) == 0 || !m.ComparesDevices() {
+	if len(uses) == 0 {
 		return
 	}
 	if j.DeviceUsers == nil {

@@ -28,7 +28,7 @@ func (m *Manager) retries(s *service) bool {
 
 // sortsStarts reports whether the retries of a service depend on why its starts have failed.
 func (m *Manager) sortsStarts(s *service) bool {
-	return !s.retried && m.faultTimeout(s) > 0 && m.protocol >= featureNarrowRetry
+	return !s.retried && m.faultTimeout(s) > 0
 }
 
 // noteUnfitOwner counts the node on which a <service> has failed as lacking, if its health report says so. The recovery

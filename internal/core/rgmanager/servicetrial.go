@@ -23,7 +23,7 @@ type trials struct {
 	RanOn    cluster.NodeID `json:",omitempty"`
 	Accounts string         `json:",omitempty"`
 	// Devices has the identities of the devices that hold the data, by path.
-	Devices map[string]string `json:",omitempty" since:"15"`
+	Devices map[string]string `json:",omitempty"`
 	// StopUnreliable keeps fault_fencing from fencing one node after another for an agent whose stop always fails.
 	// It lasts until a stop succeeds.
 	StopUnreliable bool `json:",omitempty"`

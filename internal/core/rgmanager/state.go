@@ -118,11 +118,11 @@ type node struct {
 	// SeenToFail is set if the node was a member and was lost without notice, until it rejoins or is known to be down.
 	SeenToFail bool `json:",omitempty"`
 	// SelfFenced is set if the node is down only by its watchdog, which does not end unmanaged guests.
-	SelfFenced bool `json:",omitempty" since:"15"`
+	SelfFenced bool `json:",omitempty"`
 	// Expelled is set if fault_fencing has ended the node's latest membership.
-	Expelled bool `json:",omitempty" since:"15"`
+	Expelled bool `json:",omitempty"`
 	// Losses has the times of the node's latest losses since it was last fenced.
-	Losses []Time `json:",omitempty" since:"15"`
+	Losses []Time `json:",omitempty"`
 	// Incarnation identifies the node's latest cmand process that joined. It is 0 if none has joined.
 	Incarnation uint64
 	// Probe identifies the latest Probe action, which asks the node which services it runs.

@@ -26,7 +26,7 @@ type timer struct {
 	// Until is set for a timer that another member continues instead of restarting it.
 	Until Time `json:",omitempty"`
 	// Due is when the timer is expected to expire, for the status.
-	Due Time `json:",omitempty" since:"15"`
+	Due Time `json:",omitempty"`
 }
 
 func (w *timer) remaining(now Time) time.Duration {
@@ -107,9 +107,7 @@ func (m *Manager) addTimer(w *timer) Op {
 
 // runTimer has the member w.On run a timer.
 func (m *Manager) runTimer(w *timer) {
-	if m.protocol >= featureRequestedStop {
-		w.Due = m.Now + w.remaining(m.Now).Milliseconds()
-	}
+	w.Due = m.Now + w.remaining(m.Now).Milliseconds()
 	m.do(w.wait(m.Now))
 }
 

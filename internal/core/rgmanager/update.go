@@ -231,10 +231,8 @@ func (m *Manager) updateNext() {
 	switch failed := len(u.Errors) > 0 || reply.Problem != ""; {
 	case !u.Active && !failed:
 		u.Active = true
-		m.Tracker.Establish() // a quorum has confirmed that it stored the file
-		if m.protocol >= featurePromptStamp {
-			m.Tracker.Stamp(m.quorumView()) // a restored node would return to the old file
-		}
+		m.Tracker.Establish()           // a quorum has confirmed that it stored the file
+		m.Tracker.Stamp(m.quorumView()) // a restored node would return to the old file
 		m.updatePhase(func(op Op, id cluster.NodeID) Action {
 			return Activate{Op: op, On: id, Text: u.Text, Version: u.Version}
 		})

@@ -35,7 +35,7 @@ func (m *Manager) WithPortless(id cluster.NodeID, h cluster.NodeHealth) cluster.
 // has lost it while running, as when an administrator isolates the bridge.
 func (m *Manager) expectsUplink(name string, id cluster.NodeID, link string, unwired bool) bool {
 	s := m.Services[name]
-	if s == nil || m.protocol < featurePortless {
+	if s == nil {
 		return false
 	}
 	expected, isolated, absent := false, unwired, false

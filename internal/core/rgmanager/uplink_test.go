@@ -63,18 +63,16 @@ func TestPortlessBridge(t *testing.T) {
 func TestLastNodeMayEject(t *testing.T) {
 	deleted := cluster.NodeHealth{Problems: []cluster.Problem{{Need: cluster.Need{Kind: cluster.NeedMedium, Name: "/iso"}, Severity: cluster.Blocker, Text: "deleted"}}}
 	for name, c := range map[string]struct {
-		protocol    int
 		lack, tried cluster.NodeIDs
 		service     string
 		want        bool
 	}{
-		"another node may have the image": {NewestProtocol, cluster.NodeIDs{1, 2}, nil, "vm:a", false},
-		"no node has it":                  {NewestProtocol, cluster.NodeIDs{1, 2, 3}, nil, "vm:a", true},
-		"the others have failed":          {NewestProtocol, nil, cluster.NodeIDs{2, 3}, "vm:a", true},
-		"only a forbidden node has it":    {NewestProtocol, cluster.NodeIDs{1, 3}, nil, "vm:pinned", true},
-		"during an upgrade":               {OldestProtocol, nil, cluster.NodeIDs{2, 3}, "vm:a", false},
+		"another node may have the image": {cluster.NodeIDs{1, 2}, nil, "vm:a", false},
+		"no node has it":                  {cluster.NodeIDs{1, 2, 3}, nil, "vm:a", true},
+		"the others have failed":          {nil, cluster.NodeIDs{2, 3}, "vm:a", true},
+		"only a forbidden node has it":    {cluster.NodeIDs{1, 3}, nil, "vm:pinned", true},
 	} {
-		m := threeMembers(t, c.protocol)
+		m := threeMembers(t, NewestProtocol)
 		for _, id := range c.lack {
 			m.Step(HealthChanged{Node: id, Health: deleted})
 		}
@@ -87,19 +85,17 @@ func TestLastNodeMayEject(t *testing.T) {
 func TestHugePagesAreNotFreeForOtherVMs(t *testing.T) {
 	const gib = 1024
 	for name, c := range map[string]struct {
-		protocol    int
 		vm, running cluster.Size
 		fits        bool
 	}{
-		"beside the pool":            {NewestProtocol, cluster.Size{Memory: 12 * gib}, cluster.Size{}, true},
-		"only with the pool":         {NewestProtocol, cluster.Size{Memory: 13 * gib}, cluster.Size{}, false},
-		"during an upgrade":          {OldestProtocol, cluster.Size{Memory: 13 * gib}, cluster.Size{}, true},
-		"beside a user of the pool":  {NewestProtocol, cluster.Size{Memory: 12 * gib}, cluster.Size{Memory: 40 * gib, HugePages: 40 * gib}, true},
-		"in the pool of a full host": {NewestProtocol, cluster.Size{Memory: 48 * gib, HugePages: 48 * gib}, cluster.Size{Memory: 14 * gib}, true},
-		"a hook enlarges the pool":   {NewestProtocol, cluster.Size{Memory: 60 * gib, HugePages: 60 * gib}, cluster.Size{}, true},
-		"too large for both":         {NewestProtocol, cluster.Size{Memory: 61 * gib, HugePages: 61 * gib}, cluster.Size{}, false},
+		"beside the pool":            {cluster.Size{Memory: 12 * gib}, cluster.Size{}, true},
+		"only with the pool":         {cluster.Size{Memory: 13 * gib}, cluster.Size{}, false},
+		"beside a user of the pool":  {cluster.Size{Memory: 12 * gib}, cluster.Size{Memory: 40 * gib, HugePages: 40 * gib}, true},
+		"in the pool of a full host": {cluster.Size{Memory: 48 * gib, HugePages: 48 * gib}, cluster.Size{Memory: 14 * gib}, true},
+		"a hook enlarges the pool":   {cluster.Size{Memory: 60 * gib, HugePages: 60 * gib}, cluster.Size{}, true},
+		"too large for both":         {cluster.Size{Memory: 61 * gib, HugePages: 61 * gib}, cluster.Size{}, false},
 	} {
-		m := threeMembers(t, c.protocol)
+		m := threeMembers(t, NewestProtocol)
 		host := HostSize{Size: cluster.Size{Memory: 64 * gib, HugePages: 48 * gib}, Unmanaged: []cluster.Guest{{Name: "other", Running: true, Size: c.running}}}
 		m.Step(Measured{Node: 1, Measurement: Measurement{Host: &host, Sizes: map[string]cluster.Size{"vm:a": c.vm}}})
 		if fits := !m.lacksMemory(m.Services["vm:a"], 1); fits != c.fits {

@@ -23,13 +23,12 @@ type vmRecord struct {
 	// without that content. It is cleared when a node has stored the new version.
 	Renumbered bool `json:",omitempty"`
 	// CreatedIn is the boot ID of the holder that has created this version, until a node has stored it.
-	CreatedIn string `json:",omitempty" since:"15"`
+	CreatedIn string `json:",omitempty"`
 	// Late is set from the resending of the record until all members have stored it. See Manager.stampLateRecord.
-	Late bool `json:",omitempty" since:"15"`
-	// HolderHad is the latest earlier generation that the holder is known to have stored, or 0.
-	HolderHad uint64 `json:",omitempty"`
-	// HolderLacks is set if the holder has joined without this version, until another node has reported it.
-	HolderLacks bool `json:",omitempty"`
+	Late bool `json:",omitempty"`
+	// HolderHad and HolderLacks are left from release 0.7. See recordleftover15.go.
+	HolderHad   uint64 `json:",omitempty"`
+	HolderLacks bool   `json:",omitempty"`
 }
 
 // recordKey is the public key of one cmand process.
@@ -228,12 +227,7 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	if work.Term == 0 && m.isWork(ev) {
 		work = branch{old, next.Term}
 	}
-	r := vmRecord{Version: next, Branch: work, Late: m.VMRecords[ev.Service].Late}
-	if m.infersRollbacks() {
-		r.HolderHad = m.storedGeneration(ev.Service, next.Holder)
-	} else {
-		r.CreatedIn = m.node(next.Holder).BootID
-	}
+	r := vmRecord{Version: next, Branch: work, Late: m.VMRecords[ev.Service].Late, CreatedIn: m.node(next.Holder).BootID}
 	m.setVMRecord(ev.Service, r)
 	m.Services[ev.Service].DefinedOn = next.Holder
 	m.markWatched(ev.Service)
@@ -262,7 +256,7 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 	if !m.node(ev.Node).isMember() {
 		return
 	}
-	missing, had := slices.Clone(ev.Missing), map[string]bool{}
+	missing := slices.Clone(ev.Missing)
 	if ev.Key != nil {
 		if m.RecordKeys == nil {
 			m.RecordKeys = map[cluster.NodeID]recordKey{}
@@ -272,13 +266,13 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 	}
 	for _, name := range missing {
 		if r, ok := m.VMRecords[name]; ok {
-			had[name], r.Stored = r.Stored.Has(ev.Node), r.Stored.Without(ev.Node)
+			r.Stored = r.Stored.Without(ev.Node)
 			m.VMRecords[name] = r
 		}
 	}
 	if ev.Key != nil {
 		m.markWiped(ev.Node, ev.Stored)
-		m.inventoryReported(ev, had)
+		m.inventoryReported(ev)
 		m.markUnlisted()
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
@@ -317,9 +311,7 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 		if s := m.Services[name]; s != nil && s.Owner == 0 && s.DefinedOn == r.Version.Holder {
 			s.DefinedOn = 0
 		}
-		// A write that had failed can succeed after the inventories, and bring a generation that its holder has lost.
-		reported := m.node(version.Holder).isMember() && !m.AwaitsInventory(version.Holder)
-		r = vmRecord{Version: version, HolderLacks: reported && m.infersRollbacks()}
+		r = vmRecord{Version: version}
 	}
 	othersWait := r.Renumbered
 	r.Stored, r.Renumbered, r.CreatedIn = r.Stored.With(id), false, ""

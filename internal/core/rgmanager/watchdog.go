@@ -23,14 +23,7 @@ func (m *Manager) selfFence(id cluster.NodeID) time.Duration {
 	if !m.hasWatchdog(n) {
 		return 0
 	}
-	return max(m.Timeouts().Watchdog+m.resetTime(time.Duration(n.Watchdog)*time.Millisecond), m.outageWait(id))
-}
-
-func (m *Manager) resetTime(timeout time.Duration) time.Duration {
-	if m.protocol < featureSlowWatchdog {
-		return timeout
-	}
-	return timing.ResetTime(timeout)
+	return max(m.Timeouts().Watchdog+timing.ResetTime(time.Duration(n.Watchdog)*time.Millisecond), m.outageWait(id))
 }
 
 func (m *Manager) hasWatchdog(n *node) bool { return n.Watchdog != 0 && !m.conf.TwoNode }
@@ -57,7 +50,7 @@ func (m *Manager) restoreWatchdogs() {
 // a watchdog, it may still be in maintenance mode, which only its report rules out.
 func (m *Manager) forgetUnconfirmedWatchdog(id cluster.NodeID) {
 	unconfirmed := m.Quorate && !m.node(id).hasReported() && m.Watchdogs[id] == 0
-	if unconfirmed && m.protocol >= featureUnconfirmedWatchdog {
+	if unconfirmed {
 		m.node(id).Watchdog = 0
 	}
 }

@@ -24,7 +24,7 @@ type Size struct {
 	Memory MiB `json:"memory_mib"`
 	CPUs   int `json:"cpus"`
 	// HugePages is the part of Memory that a host keeps for huge pages, or that a VM takes from them.
-	HugePages MiB `json:"huge_pages_mib,omitempty" since:"15"`
+	HugePages MiB `json:"huge_pages_mib,omitempty"`
 }
 
 // Plus returns the sum of two sizes.

@@ -102,9 +102,9 @@ type NodeHealth struct {
 	// Degraded lists the multipath devices that have lost some of their paths.
 	Degraded []string `json:",omitempty"`
 	// Wired lists the bridges and interfaces of VMs that have an uplink, with or without a carrier. It is sorted.
-	Wired []string `json:",omitempty" since:"15"`
+	Wired []string `json:",omitempty"`
 	// Unwired lists the links that have lost their uplink port while this cmand ran, and thus not in a reboot.
-	Unwired []string `json:",omitempty" since:"15"`
+	Unwired []string `json:",omitempty"`
 	// Portless has the bridges without an uplink. It is not replicated: an entry moves to Problems only if the
 	// bridge is not isolated on purpose, which the other nodes show.
 	Portless []Problem `json:"-"`
@@ -118,22 +118,6 @@ func PortlessProblem(link string, services ...string) Problem {
 
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
 func IsTree(service string) bool { return strings.HasPrefix(service, "service:") }
-
-// Protocol14 returns the part of the report that release 0.7 knows.
-func (h NodeHealth) Protocol14() NodeHealth {
-	h.Services, h.Wired, h.Unwired = maps.Clone(h.Services), nil, nil
-	h.Problems = slices.Clone(h.Problems)
-	for i, p := range h.Problems {
-		if p.Need.Kind == NeedMedium {
-			h.Problems[i].Need.Kind = NeedCD
-		}
-	}
-	for name, facts := range h.Services {
-		facts.Disks = nil
-		h.Services[name] = facts
-	}
-	return h
-}
 
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
 func DifferentCPUs(a, b string) bool { return a != b && a != "" && b != "" }

@@ -19,7 +19,7 @@ type ServiceFacts struct {
 	// Complete is set if the check covers all resources. Only a start tests a script or a server.
 	Complete bool `json:",omitempty"`
 	// Disks lists the block devices of the service's file systems, except those that a script may provide.
-	Disks []ServiceDevice `json:",omitempty" since:"15"`
+	Disks []ServiceDevice `json:",omitempty"`
 }
 
 // Equal reports whether two nodes have reported the same.

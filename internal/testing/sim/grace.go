@@ -45,7 +45,7 @@ func (s *Sim) noteLife(h *host) {
 func (s *Sim) checkGrace(p *process, a rgmanager.Fence) {
 	victim, m, l := s.host(a.Victim), p.core.Manager(), p.lifeOf[a.Victim]
 	c := m.Conf()
-	ruleApplies := c.OutageTimeout > 0 && !c.TwoNode && m.Protocol() >= 15 && m.OutageLimit(a.Victim) >= c.OutageTimeout && s.device(a) != "watchdog"
+	ruleApplies := c.OutageTimeout > 0 && !c.TwoNode && m.OutageLimit(a.Victim) >= c.OutageTimeout && s.device(a) != "watchdog"
 	sawLoss := l.togetherAt != 0 && victim.Boots == l.boots && !s.recentlyHung(p.h, l.togetherAt)
 	// A host whose corosync is a member has lost only its cmand. One that has left or was evicted is not lost.
 	lost := !m.Online().Has(a.Victim) && !victim.hasLeft() && s.graces.evictedAt[a.Victim] < l.togetherAt-timing.InquiryPause.Milliseconds()

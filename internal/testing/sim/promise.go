@@ -77,7 +77,7 @@ func (s *Sim) witnessAccepts(h *host) bool {
 // for good, its fence devices need no repair, unless they switch another host off.
 func (s *Sim) watchdogSuffices(h *host) bool {
 	unaware := func(o *host) bool {
-		return o != h && (o.disk.intent.Watchdogs[h.ID] == 0 || o.release == releases["older"] && s.outageLimit() > 0)
+		return o != h && o.disk.intent.Watchdogs[h.ID] == 0
 	}
 	maintained := s.wanted[string(cluster.MaintenanceOn)+" "]
 	miswired := h.how("power") == "wrong"

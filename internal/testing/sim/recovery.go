@@ -101,12 +101,10 @@ func (s *Sim) checkRemedy(h *host, name string) {
 	}
 }
 
-// noteRequestedStop records whether a stop belongs to a request. Release 0.7 fences after such a stop, and so does a
-// cluster that it has joined in the meantime.
+// noteRequestedStop records whether a stop belongs to a request.
 func (s *Sim) noteRequestedStop(p *process, a rgmanager.Stop) {
 	svc := p.core.Manager().Services[a.Service]
-	hasOlder := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.release == releases["older"] })
-	s.stopRequested[a.Service] = svc != nil && svc.Job != nil && svc.Job.Request != nil && !hasOlder
+	s.stopRequested[a.Service] = svc != nil && svc.Job != nil && svc.Job.Request != nil
 }
 
 // checkEviction is I16 and I31 for fault_fencing: the VMs that worked have left the victim, and no request has caused

@@ -19,10 +19,6 @@ var releases = map[string]replica.Versions{
 // upgrade brings a release to a host, and starts its cmand again.
 func (h *host) upgrade(to string) {
 	h.release = releases[to]
-	h.s.downgraded = h.s.downgraded || to == "older"
-	if to == "older" {
-		clear(h.s.stopRequested)
-	}
 	h.kill()
 	h.spawn()
 }

@@ -20,7 +20,6 @@ import (
 // Sim is one simulated cluster. Its time is in milliseconds since it began.
 type Sim struct {
 	switchOutages switchOutages
-	downgraded    bool          // a host has run the previous release
 	longestOutage time.Duration // the highest outage_timeout of an update
 
 	// Trace gets every event and action; nil: they are not traced.

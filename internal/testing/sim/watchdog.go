@@ -97,9 +97,9 @@ func (h *host) runWatchdog(w *watchdogProcess) {
 	s.after(pause.Milliseconds(), func() { h.runWatchdog(w) })
 }
 
-// resetTime returns how long the host's device takes. That of node 2 counts down twice, which only protocol 15 allows.
+// resetTime returns how long the host's device takes. That of node 2 counts down twice.
 func (h *host) resetTime(timeout time.Duration) time.Duration {
-	if h.ID == 2 && !h.s.downgraded {
+	if h.ID == 2 {
 		return timing.ResetTime(timeout)
 	}
 	return timeout
