@@ -25,6 +25,8 @@ func (h *Host) Control(ctx context.Context, name string, verb cluster.Verb) erro
 		err = controlRefusal(err.Error())
 	case !m.Running:
 		err = controlRefusal("it is not running")
+	case m.InTransition():
+		err = controlRefusal(fmt.Sprintf("it is %s (%s)", m.State, m.Reason))
 	default:
 		err = act(ctx, c, h.limits.destroy, name, func(d *libvirt.Domain) error { return control(d, verb) })
 	}

@@ -114,6 +114,7 @@ func TestMigrationWhateverFails(t *testing.T) {
 					p.host.limits.again, p.host.limits.resolve = 10*time.Millisecond, time.Second
 				}
 				err := p.host.Migrate(t.Context(), svc, "host2", nil)
+				p.wantSettled(t, "web")
 				p.end(t, goroutines, sockets)
 				here, there := p.source.runs("web"), p.target.runs("web")
 				if err == nil {
@@ -128,17 +129,16 @@ func TestMigrationWhateverFails(t *testing.T) {
 				}
 				// Progress polls run beside the migration, so the order of the steps varies between runs.
 				taken := points(p.steps())
-				begun, switched := slices.Contains(taken, point{"source: migrate", 1}), slices.Index(taken, point{"target: finish", 1})
-				failedAfterSwitch := switched >= 0 && slices.Index(taken, at) > switched
+				switched := slices.Contains(taken, point{"target: finish", 1})
 				switch {
 				case m.Outcome == StillHere && (!here || there):
 					t.Errorf("%v; but it runs here: %v, there: %v", err, here, there)
 				case m.Outcome != StillHere && m.Outcome != Uncertain:
 					t.Errorf("%v; but it was here", err)
-				case slices.Contains(taken, at) && !begun && m.Outcome != StillHere:
-					t.Errorf("%v; but nothing had begun", err)
-				case failedAfterSwitch && f != hangs && here != there:
-					t.Errorf("%v; but both could be asked again", err)
+				case !switched && m.Outcome != StillHere:
+					t.Errorf("%v; but the target never had the finish call", err)
+				case there && f != hangs:
+					t.Errorf("%v; but it has arrived, and both could be asked again", err)
 				}
 			})
 		}

@@ -1,11 +1,9 @@
 package hypervisor
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -100,26 +98,6 @@ func TestGuardDoesNotAbortAnAdmittedSwitchover(t *testing.T) {
 	})
 }
 
-type recordingConn struct {
-	net.Conn
-	got *bytes.Buffer
-}
-
-func (c recordingConn) Write(p []byte) (int, error) { return c.got.Write(p) }
-
-func TestRefusedFinishNeverReachesTheTarget(t *testing.T) {
-	call := xdr(uint32(24), uint32(rpcProgram), uint32(1), uint32(rpcFinish), ^uint32(0), uint32(0))
-	for split := range call {
-		var got bytes.Buffer
-		w := finishSniffer{Conn: recordingConn{got: &got}, finishSent: new(atomic.Bool), discarded: new(atomic.Bool),
-			admit: func() error { return errors.New("refused") }}
-		w.Write(call[:split])
-		if _, err := w.Write(call[split:]); err == nil || got.Len() == len(call) || w.finishSent.Load() || !w.discarded.Load() {
-			t.Errorf("split at %d: %v; the target has %d bytes", split, err, got.Len())
-		}
-	}
-}
-
 // fakeDRBD gives every VM of h two DRBD devices. The second is disconnected from the given status read on.
 func fakeDRBD(t *testing.T, h *Host, brokenFrom int) {
 	dir := t.TempDir()
@@ -155,16 +133,11 @@ func TestDisconnectAtTheSwitchover(t *testing.T) {
 	p.host.limits = unboundedLimits()
 	p.host.limits.monitor, p.host.limits.again = time.Hour, time.Millisecond
 	fakeDRBD(t, p.host, 2)
-	p.decide(func(step string) fate {
-		if step == "source: get state" { // unlike libvirt, the fake does not resume the guest
-			p.source.set("web", 1, 6, true)
-		}
-		return succeeds
-	})
 	wantOutcome(t, p.host.Migrate(t.Context(), vm("web"), "host2", nil), StillHere, secondDisconnected)
 	if p.taken("target: finish") > 0 || p.target.runs("web") {
 		t.Errorf("the target was told to resume the guest: %q", p.steps())
 	}
+	wantState(t, p.host, "web", "running")
 }
 
 func TestDisconnectAfterTheSwitchoverIsReported(t *testing.T) {

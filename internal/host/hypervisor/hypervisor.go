@@ -44,29 +44,30 @@ type Options struct {
 // Host is the hypervisor of one node. It uses one libvirtd, or several if VMs have different
 // hypervisor_uri values. Its methods are safe for concurrent use.
 type Host struct {
-	uri        string // URI for hypervisor_uri="auto"
-	socketDir  string
-	stateDir   string
-	node       string
-	runDir     string
-	residents  *residents
-	starting   func(vm string) (ended func()) // may be nil
-	volumes    volumeState
-	fileCalls  gate     // allows one file access at a time per key; see onStorage
-	guests     sync.Map // []cluster.Guest by *conn, as last listed
-	files      stateFiles
-	migrating  sync.Map                                                      // names of VMs with an outgoing migration
-	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // opens an SSH connection to a node
-	logins     logins
-	limits     limits
-	note       func(vm, text string)
-	startNotes sync.Map // by VM name: the set of messages noted since its last successful start
-	diskErrors sync.Map // by VM name: the cluster.Health of a VM that an I/O error has paused
-	disks      diskWatch
-	shutdowns  shutdowns
-	refused    sync.Map // by VM name: the time at which disabling autostart last failed
-	validated  sync.Map // by VM name: the keys of the checkpoints that DropBrokenCheckpoints has found intact
-	broken     sync.Map // by VM name: the []vmrecord.Snapshot that DropBrokenCheckpoints last dropped
+	uri         string // URI for hypervisor_uri="auto"
+	socketDir   string
+	stateDir    string
+	node        string
+	runDir      string
+	residents   *residents
+	starting    func(vm string) (ended func()) // may be nil
+	volumes     volumeState
+	fileCalls   gate     // allows one file access at a time per key; see onStorage
+	guests      sync.Map // []cluster.Guest by *conn, as last listed
+	files       stateFiles
+	migrating   sync.Map                                                      // names of VMs with an outgoing migration
+	switchovers sync.Map                                                      // by VM name: the *switchover of an outgoing migration, until it is settled
+	dial        func(ctx context.Context, to ssh.Destination) (remote, error) // opens an SSH connection to a node
+	logins      logins
+	limits      limits
+	note        func(vm, text string)
+	startNotes  sync.Map // by VM name: the set of messages noted since its last successful start
+	diskErrors  sync.Map // by VM name: the cluster.Health of a VM that an I/O error has paused
+	disks       diskWatch
+	shutdowns   shutdowns
+	refused     sync.Map // by VM name: the time at which disabling autostart last failed
+	validated   sync.Map // by VM name: the keys of the checkpoints that DropBrokenCheckpoints has found intact
+	broken      sync.Map // by VM name: the []vmrecord.Snapshot that DropBrokenCheckpoints last dropped
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil
 	poweredOff    func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
@@ -87,8 +88,8 @@ type Host struct {
 	closed  bool
 }
 
-// Open returns the host described by o. It does not connect. Each call connects when necessary, so
-// libvirtd may start later or be restarted.
+// Open returns the host described by o. Each call connects when necessary, so libvirtd may start later or be
+// restarted. With o.RunDir, Open begins to clean up after the migrations of an earlier cmand.
 func Open(o Options) *Host {
 	h := newHost(o.URI)
 	h.node, h.runDir, h.starting = o.Node, o.RunDir, o.Starting
@@ -106,6 +107,9 @@ func Open(o Options) *Host {
 	h.socketDir, h.stateDir = cmp.Or(o.SocketDir, h.socketDir), cmp.Or(o.StateDir, h.stateDir)
 	if o.Note != nil {
 		h.note = o.Note
+	}
+	if o.RunDir != "" {
+		h.settleInterrupted()
 	}
 	return h
 }
@@ -200,10 +204,17 @@ func (h *Host) Close() {
 	}
 }
 
+func (h *Host) isClosed() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.closed
+}
+
 // List returns all running or defined VMs on this host, in no particular order. A VM is left out if it is
 // found on one libvirtd but configured for another. If several VMs have the same name, List prefers a running
 // one. List also disables autostart for all configured VMs.
 func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
+	h.awaitSettled(ctx, "")
 	var list []cluster.VM
 	seen := map[string]int{} // by VM name: the VM's index in list
 	late := h.lateStarts()   // read this first: a pending start may complete during the queries below
@@ -217,6 +228,7 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 			if !slices.Contains(h.at(m.Name), c) {
 				continue // the VM is configured for another libvirtd
 			}
+			m = h.markLeftover(m)
 			h.noteResident(m)
 			i, twice := seen[m.Name]
 			switch {
@@ -266,12 +278,13 @@ func (h *Host) findVM(ctx context.Context, name string) (m cluster.VM, at *conn,
 // lookup looks up a VM in one libvirtd. If the VM is not running but an abandoned start call is still
 // pending, its state is unknown and lookup returns an error.
 func (h *Host) lookup(ctx context.Context, c *conn, name string) (m cluster.VM, found bool, err error) {
+	h.awaitSettled(ctx, name)
 	late := h.lateStarts() // read this first: a pending start may complete during the query below
 	m, found, err = c.lookup(ctx, name)
 	if err == nil && !m.Running && late[name] > 0 {
 		return cluster.VM{}, false, errLate(name)
 	}
-	return m, found, err
+	return h.markLeftover(m), found, err
 }
 
 func errLate(name string) error {

@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -21,31 +20,25 @@ type job struct {
 	sent     *atomic.Uint64 // bytes of guest memory written to the tunnel
 	policy   *convergence
 	applied  time.Duration // the downtime limit last set in QEMU
-	claimed  atomic.Bool   // set by whichever comes first: starting the migration or canceling it
+
+	switchover *switchover
+	hangUp     func()          // closes the migration's connection to the target's libvirtd
+	returned   <-chan struct{} // closed when libvirt's migration call has returned
 
 	tunnelled bool // the memory goes through the tunnel, not over a direct path
 }
 
-// run starts the migration in libvirt and waits for it to end. It aborts the migration if ctx ends, progress
-// stalls, or the migration cannot converge; the error then gives the reason. If the abort has no effect,
-// `ended` is false and the migration may still succeed. The abort uses the context `after`, which outlives
-// ctx.
-func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (ended bool, err error) {
+// run migrates the VM through the given connections, and waits for the end. It aborts the migration if ctx ends,
+// progress stalls, or the migration cannot converge; the error then gives the reason. If the abort has no effect,
+// `ended` is false. The abort uses the context `after`, which outlives ctx.
+func (j *job) run(ctx, after context.Context, source, target *conn, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (ended bool, err error) {
 	call, giveUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer giveUp()
-	done := make(chan error, 1)
+	done, returned := make(chan error, 1), make(chan struct{})
+	j.returned = returned
 	go func() {
-		done <- act(call, j.conn, 0, j.name, func(d *libvirt.Domain) error {
-			if j.policy.limit < initialDowntime {
-				if err := d.MigrateSetMaxDowntime(uint64(j.policy.limit.Milliseconds()), 0); err != nil {
-					return err
-				}
-			}
-			if !j.claimed.CompareAndSwap(false, true) {
-				return errors.New("the migration was cancelled")
-			}
-			return d.MigrateToURI3(uri, params, flags)
-		})
+		defer close(returned)
+		done <- j.call(context.WithoutCancel(ctx), source, target, flags, params)
 	}()
 	readings := make(chan cluster.Progress)
 	go j.poll(call, readings)
@@ -82,6 +75,30 @@ func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMi
 			return j.abort(after, fmt.Errorf("no progress for %v", stall), done)
 		}
 	}
+}
+
+// call has libvirt's client run all phases of the migration.
+func (j *job) call(ctx context.Context, source, target *conn, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) error {
+	return act(ctx, source, 0, j.name, func(d *libvirt.Domain) error {
+		if j.policy.limit < initialDowntime {
+			if err := d.MigrateSetMaxDowntime(uint64(j.policy.limit.Milliseconds()), 0); err != nil {
+				return err
+			}
+		}
+		there, err := target.take()
+		if err != nil {
+			return fmt.Errorf("cannot connect to libvirtd on the target: %w", unwrapLibvirt(err))
+		}
+		defer func() { go there.close() }() // that waits for the target
+		if err := context.Cause(j.switchover.unrevoked); err != nil {
+			return err
+		}
+		moved, err := d.Migrate3(there.Connect, params, flags)
+		if err != nil {
+			return err
+		}
+		return moved.Free()
+	})
 }
 
 // poll sends the job's statistics to readings until ctx ends. It waits for each reply without a timeout,
@@ -121,16 +138,27 @@ func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 }
 
 // abort asks libvirt to cancel the migration, waits for it to end, and returns the given reason as the error.
-// If the migration call does not return in time, the call is abandoned and `ended` is false.
+// If the migration call does not return in time, the call is abandoned and `ended` is false. After the handover, abort
+// only waits for the target's reply.
 func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bool, _ error) {
+	ctx, cancel := withLimit(ctx, j.limits.abort)
+	defer cancel()
+	if stays := j.switchover.revoke(why); !stays {
+		select {
+		case <-done:
+			return true, why
+		case <-ctx.Done():
+			return false, fmt.Errorf("%w; the target has not confirmed the switchover", why)
+		}
+	}
+	// A target that does not answer would hold up the cancellation.
+	defer time.AfterFunc(j.limits.monitor, j.hangUp).Stop()
 	// An abandoned migration can still get stuck, so the watch then outlives this call.
 	watching, stopWatching := context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer stopWatching()
 		j.freeStuckCancel(watching)
 	}()
-	ctx, cancel := withLimit(ctx, j.limits.abort)
-	defer cancel()
 	request := func() error { return act(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).AbortJob) }
 	err := request()
 	for ctx.Err() == nil {

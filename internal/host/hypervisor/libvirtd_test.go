@@ -118,6 +118,7 @@ type libvirtd struct {
 	mu      sync.Mutex
 	domains map[string]*domain
 	ran     map[string]int // how often a domain was started
+	resumed map[string]int // how often a domain was resumed after a migration had paused it
 	abort   chan struct{}  // closed by AbortJob
 	locked  string         // a domain whose disk hangs while it is started; empty: none
 }
@@ -127,6 +128,8 @@ type domain struct {
 	state, reason uint32 // libvirt's
 	active        bool
 	deaf          bool // to its power button
+	incoming      bool // it waits for the finish call
+	wasRunning    bool // when its migration began
 }
 
 func (w *world) libvirtd(t *testing.T, name string) *libvirtd {
@@ -135,7 +138,7 @@ func (w *world) libvirtd(t *testing.T, name string) *libvirtd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &libvirtd{world: w, name: name, listener: l, domains: map[string]*domain{}, ran: map[string]int{}, abort: make(chan struct{})}
+	d := &libvirtd{world: w, name: name, listener: l, domains: map[string]*domain{}, ran: map[string]int{}, resumed: map[string]int{}, abort: make(chan struct{})}
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {
@@ -154,7 +157,7 @@ func (d *libvirtd) socket() string { return d.listener.Addr().String() }
 // host returns a host that this libvirtd serves.
 func (d *libvirtd) host(t *testing.T) *Host {
 	t.Helper()
-	h := Open(Options{URI: "qemu+unix:///system?socket=" + d.socket(), SocketDir: d.dir + "/cmand"})
+	h := Open(Options{URI: "qemu+unix:///system?socket=" + d.socket(), SocketDir: d.dir + "/cmand", RunDir: d.dir + "/run"})
 	impatient(h)
 	t.Cleanup(h.Close)
 	return h
@@ -184,9 +187,10 @@ var webUUID = [16]byte{0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x41, 0x11, 0x81, 0x1
 
 // Procedures of libvirt's remote protocol. Those of a handshake have no name.
 var procedures = map[uint32]string{
-	1: "connect", 10: "create transient", 11: "define", 12: "destroy", 14: "get definition", 23: "look up", 29: "set autostart",
+	1: "connect", 10: "create transient", 28: "resume", 11: "define", 12: "destroy", 14: "get definition", 23: "look up", 29: "set autostart",
 	33: "shut down", 150: "is active", 151: "is persistent", 164: "abort job", 183: "has saved image", 196: "create", 212: "get state",
-	273: "list", 274: "snapshots", 413: "checkpoints", 298: "get job stats", 304: "prepare", 305: "migrate", rpcFinish: "finish", 316: "watch",
+	273: "list", 274: "snapshots", 413: "checkpoints", 298: "get job stats", 302: "begin", 303: "prepare", 305: "migrate",
+	rpcFinish: "finish", rpcConfirm: "confirm", 316: "watch",
 }
 
 func (d *libvirtd) serve(c net.Conn) {
@@ -195,7 +199,7 @@ func (d *libvirtd) serve(c net.Conn) {
 	defer func() { // what waits for a guest ends with the connection that brings it
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if g := d.domains[prepared]; g != nil && g.state == 3 && g.reason == 11 {
+		if g := d.domains[prepared]; g != nil && g.state == 3 && g.incoming {
 			delete(d.domains, prepared)
 		}
 	}()
@@ -223,8 +227,8 @@ func (d *libvirtd) serve(c net.Conn) {
 		case fails:
 		default:
 			reply, rerr = d.call(head.proc, args)
-			if head.proc == 304 {
-				prepared = "web"
+			if head.proc == 303 && rerr == nil {
+				prepared = parameter(args, "destination_xml")
 			}
 		}
 		if f == forgets {
@@ -328,18 +332,13 @@ func (d *libvirtd) call(proc uint32, args []byte) ([]byte, error) {
 	case 10, 11:
 		return d.define(proc == 10)
 	}
-	name := text(&args)
-	if proc == 305 {
-		return d.migrate(name, args[20:])
+	if 302 <= proc && proc <= rpcConfirm {
+		return d.migrationCall(proc, args)
 	}
+	name := text(&args)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	g := d.domains[name]
-	if proc == 304 {
-		g = &domain{uuid: webUUID, state: 3, reason: 11, active: true}
-		d.domains[name] = g
-		return nil, nil
-	}
 	if g == nil {
 		return nil, rpcError{42, "Domain not found: no domain with matching name"}
 	}
@@ -393,12 +392,8 @@ func (d *libvirtd) call(proc uint32, args []byte) ([]byte, error) {
 			close(d.abort)
 		}
 		return nil, nil
-	case rpcFinish:
-		if len(args) > 20 && args[20] != 0 { // cancelled
-			delete(d.domains, name)
-		} else {
-			g.state, g.reason = 1, 2
-		}
+	case 28:
+		d.resume(name)
 		return nil, nil
 	}
 	return nil, fmt.Errorf("procedure %d is not known", proc)
@@ -433,70 +428,6 @@ func (d *libvirtd) set(name string, state, reason uint32, active bool) {
 	if g := d.domains[name]; g != nil {
 		g.state, g.reason, g.active = state, reason, active
 	}
-}
-
-// migrate does what libvirt's source does, peer to peer: the target is told to
-// prepare, the guest's memory goes to its QEMU, the target is told to resume.
-func (d *libvirtd) migrate(name string, args []byte) (_ []byte, err error) {
-	select {
-	case <-d.abort:
-		return nil, rpcError{78, "operation aborted: migration out job: canceled by client"}
-	default:
-	}
-	args = args[4:] // it is not null
-	_, virt, _ := strings.Cut(text(&args), "socket=")
-	_, rest, _ := strings.Cut(string(args), "unix://")
-	mig, _, _ := strings.Cut(rest, "\x00")
-	c, err := net.Dial("unix", virt)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	d.set(name, 3, 2, true)
-	finishing := false
-	defer func() {
-		switch {
-		case err == nil:
-			d.set(name, 5, 4, false)
-		case finishing: // it cannot know: with a disk of its own it would stay paused, too
-		default:
-			writeCall(c, rpcHead{program: rpcProgram, proc: rpcFinish}, append(xdr(name, webUUID, uint32(1)), 1))
-			readCall(c)
-			d.set(name, 1, 6, true)
-		}
-	}()
-	if err := ask(c, 304, xdr(name, webUUID, uint32(1))); err != nil {
-		return nil, err
-	}
-	memory, err := net.Dial("unix", mig)
-	if err != nil {
-		return nil, err
-	}
-	defer memory.Close()
-	if _, err := memory.Write(make([]byte, 1<<20)); err != nil {
-		return nil, err
-	}
-	memory.(*net.UnixConn).CloseWrite()
-	if got, err := io.ReadAll(memory); err != nil || string(got) != "got it" {
-		return nil, fmt.Errorf("the target's QEMU has not got it all: %q, %v", got, err)
-	}
-	finishing = true
-	if err := ask(c, rpcFinish, xdr(name, webUUID, uint32(0))); err != nil {
-		return nil, err
-	}
-	return xdr(uint32(0)), nil
-}
-
-// ask makes a call of another libvirtd's.
-func ask(c net.Conn, proc uint32, args []byte) error {
-	if err := writeCall(c, rpcHead{program: rpcProgram, proc: proc}, args); err != nil {
-		return err
-	}
-	head, _, err := readCall(c)
-	if err == nil && head.status != 0 {
-		err = errors.New("the target refuses")
-	}
-	return err
 }
 
 // sshTo is a fake SSH connection to the host of a libvirtd.

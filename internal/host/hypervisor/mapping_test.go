@@ -92,7 +92,7 @@ func TestTarget(t *testing.T) {
 }
 
 func TestMigrationFlags(t *testing.T) {
-	const p2p, live, move = libvirt.MIGRATE_PEER2PEER, libvirt.MIGRATE_LIVE | libvirt.MIGRATE_AUTO_CONVERGE, libvirt.MIGRATE_PERSIST_DEST | libvirt.MIGRATE_UNDEFINE_SOURCE
+	const live, move = libvirt.MIGRATE_LIVE | libvirt.MIGRATE_AUTO_CONVERGE, libvirt.MIGRATE_PERSIST_DEST | libvirt.MIGRATE_UNDEFINE_SOURCE
 	tests := map[string]struct {
 		vm         conf.VM
 		persistent bool
@@ -100,14 +100,14 @@ func TestMigrationFlags(t *testing.T) {
 		bandwidth  uint64
 		err        string
 	}{
-		"live":               {conf.VM{Migrate: "live"}, true, p2p | live | move, 0, ""},
-		"pause":              {conf.VM{Migrate: "pause"}, true, p2p | move, 0, ""},
-		"no throttling":      {conf.VM{NoAutoConverge: true}, false, p2p | libvirt.MIGRATE_LIVE, 0, ""},
-		"transient":          {conf.VM{Migrate: "live"}, false, p2p | live, 0, ""},
-		"done anyway":        {conf.VM{MigrateOptions: "--p2p --tunnelled --verbose"}, false, p2p | live, 0, ""},
-		"unsafe when asked":  {conf.VM{MigrateOptions: "--unsafe"}, false, p2p | live | libvirt.MIGRATE_UNSAFE, 0, ""},
-		"several":            {conf.VM{MigrateOptions: "--auto-converge --bandwidth 30"}, false, p2p | live | libvirt.MIGRATE_AUTO_CONVERGE, 30, ""},
-		"bandwidth with =":   {conf.VM{MigrateOptions: "--bandwidth=5"}, false, p2p | live, 5, ""},
+		"live":               {conf.VM{Migrate: "live"}, true, live | move, 0, ""},
+		"pause":              {conf.VM{Migrate: "pause"}, true, move, 0, ""},
+		"no throttling":      {conf.VM{NoAutoConverge: true}, false, libvirt.MIGRATE_LIVE, 0, ""},
+		"transient":          {conf.VM{Migrate: "live"}, false, live, 0, ""},
+		"done anyway":        {conf.VM{MigrateOptions: "--p2p --tunnelled --verbose"}, false, live, 0, ""},
+		"unsafe when asked":  {conf.VM{MigrateOptions: "--unsafe"}, false, live | libvirt.MIGRATE_UNSAFE, 0, ""},
+		"several":            {conf.VM{MigrateOptions: "--auto-converge --bandwidth 30"}, false, live | libvirt.MIGRATE_AUTO_CONVERGE, 30, ""},
+		"bandwidth with =":   {conf.VM{MigrateOptions: "--bandwidth=5"}, false, live, 5, ""},
 		"bandwidth, nothing": {conf.VM{MigrateOptions: "--bandwidth"}, false, 0, 0, "--bandwidth"},
 		"post-copy":          {conf.VM{MigrateOptions: "--postcopy"}, false, 0, 0, `"--postcopy" is not supported`},
 		"a stray word":       {conf.VM{MigrateOptions: "fast"}, false, 0, 0, `"fast" is not supported`},
@@ -134,35 +134,39 @@ func TestResolveMigration(t *testing.T) {
 	}
 	off, silent := observation{}, observation{err: errors.New("libvirtd is not responding")}
 	running, paused := on("running", "booted"), on("paused", "migrating")
+	const pending, sent, refused, done = cluster.HandoverPending, cluster.HandoverSent, cluster.HandoverRefused, cluster.HandoverDone
 	tests := map[string]struct {
 		here, there observation
-		told        bool
+		handover    cluster.Handover
 		arrived     bool
 		outcome     Outcome
 		final       bool
 	}{
-		"gone here, runs there":                  {off, on("running", "migrated"), false, true, 0, true},
-		"runs here, nothing there":               {running, off, false, false, StillHere, true},
-		"runs here, leftover there":              {running, paused, false, false, StillHere, false},
-		"runs here, silence there":               {running, silent, false, false, StillHere, true},
-		"runs here, silence there, told":         {running, silent, true, false, Uncertain, false},
-		"runs here, nothing there, told":         {running, off, true, false, StillHere, true},
-		"paused by its user, nothing there":      {on("paused", "user"), off, false, false, StillHere, true},
-		"paused by its user, arrived":            {off, on("paused", "user"), false, true, 0, true},
-		"runs on both":                           {running, running, false, false, Uncertain, false},
-		"on neither":                             {off, off, false, false, Uncertain, true},
-		"gone here, silence there":               {off, silent, false, false, Uncertain, false},
-		"silence here, runs there":               {silent, running, false, false, Uncertain, false},
-		"handed over here, waiting there":        {paused, paused, false, false, Uncertain, false},
-		"handed over here, nothing there":        {paused, off, false, false, Uncertain, false},
-		"handed over here, runs there":           {paused, running, false, false, Uncertain, false},
-		"gone here, waiting there":               {off, paused, false, false, Uncertain, false},
-		"post-copy failed":                       {on("paused", "post-copy failed"), on("paused", "post-copy failed"), false, false, Uncertain, false},
-		"handed over after post-copy, ran there": {off, on("running", "post-copy failed"), false, false, Uncertain, false},
+		"gone here, runs there":             {off, on("running", "migrated"), done, true, 0, true},
+		"the same without a reply":          {off, on("running", "migrated"), sent, true, 0, true},
+		"paused by its user, arrived":       {off, on("paused", "user"), done, true, 0, true},
+		"confirmed, silence there":          {off, silent, done, true, 0, true},
+		"silence here, runs there":          {silent, running, done, true, 0, false},
+		"leftover here, runs there":         {paused, running, sent, true, 0, false},
+		"runs here, nothing there":          {running, off, pending, false, StillHere, true},
+		"runs here, leftover there":         {running, paused, pending, false, StillHere, false},
+		"runs here, silence there":          {running, silent, pending, false, StillHere, true},
+		"silence on both":                   {silent, silent, pending, false, StillHere, true},
+		"runs here, refused there":          {running, off, refused, false, StillHere, true},
+		"not yet resumed here":              {paused, off, pending, false, StillHere, false},
+		"paused by its user, nothing there": {on("paused", "user"), off, pending, false, StillHere, true},
+		"crashed during the transfer":       {off, off, pending, false, Uncertain, true},
+		"runs on both":                      {running, running, pending, false, Uncertain, true},
+		"resumed by an administrator":       {running, silent, sent, false, Uncertain, true},
+		"confirmed, but on neither":         {off, off, done, false, Uncertain, true},
+		"no reply, silence there":           {off, silent, sent, false, Uncertain, true},
+		"no reply, waiting there":           {off, paused, sent, false, Uncertain, false},
+		"leftover here, nothing there":      {paused, off, sent, false, Uncertain, false},
+		"post-copy failed there":            {off, on("running", "post-copy failed"), sent, false, Uncertain, false},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			arrived, outcome, final := resolveMigration(tt.here, tt.there, tt.told)
+			arrived, outcome, final := resolveMigration(tt.here, tt.there, tt.handover)
 			if arrived != tt.arrived || outcome != tt.outcome || final != tt.final {
 				t.Errorf("settle = %v, %v, %v; want %v, %v, %v", arrived, outcome, final, tt.arrived, tt.outcome, tt.final)
 			}

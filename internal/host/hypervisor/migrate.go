@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -14,7 +13,6 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
-	"fangnetz/internal/sys/wait"
 )
 
 const (
@@ -25,14 +23,14 @@ const (
 // guest is paused during the transfer. Migrate returns nil only if the VM is running on the target and its
 // local QEMU has exited. Every error is a *MigrateError, which reports where the VM is.
 //
-// It uses libvirt's managed peer-to-peer migration and tunnels the control and data connections through
-// cmand's own SSH connection. The migration is aborted if ctx is canceled, if the first byte is not sent
+// cmand coordinates the migration (see switchover), and tunnels the control and data connections through
+// its own SSH connection. The migration is aborted if ctx is canceled, if the first byte is not sent
 // within two minutes, if nothing is transferred for 30 s, if it cannot converge, if it exceeds an
 // explicitly configured svc.VM.MigrateTimeout, or if a condition of its guard fails.
 //
 // If ctx is canceled (as opposed to timing out), Migrate returns within a second. If the cause is
 // cluster.ErrMigrationAborted, Migrate waits for a switchover in progress. If the VM's location is still
-// unknown after that, the outcome is Uncertain, and libvirt loses its connection to the target.
+// unknown after that, the outcome is Uncertain. A copy that stays paused here is resumed or ended in the background.
 //
 // `progress`, if not nil, is called at the start, four times a second during the transfer, and at the end with the
 // guest's downtime.
@@ -95,7 +93,8 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, err
 	}
-	defer t.close(after, h.limits.clean)
+	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit()), tunnelled: !svc.VM.Memory.Direct}
+	defer h.closeTunnel(after, t, j)
 	if err := checkTargetHost(ctx, t.ssh, node); err != nil {
 		return StillHere, err
 	}
@@ -126,19 +125,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, err
 	}
-	t.guard.Store(g)
-	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit())}
-	j.tunnelled = !svc.VM.Memory.Direct
-	t.reapTarget(there, m.Name)
-	h.limitSilence(t, here, m.Name)
-	watched, stop := g.watch(transfer)
-	defer stop()
-	ended, err := j.run(watched, after, there.uri, flags, params)
-	stop()
-	if !ended {
-		return abandoned(j, g), cmp.Or(g.refusal(), err)
-	}
-	outcome, err := h.conclude(transfer, after, j, t, there, m, cmp.Or(g.refusal(), t.explain(err)))
+	outcome, err := h.transfer(transfer, after, j, t, there, g, m, flags, params)
 	if domain, _ := domxml.Parse(checked.live); err == nil && domain.AgentConnected() {
 		h.thaw(after, there, m.Name, h.limits.monitor) // the target's cmand also does that, if it runs
 	}
@@ -164,28 +151,6 @@ func (h *Host) definitionMoves(ctx context.Context, svc conf.Service) bool {
 	}
 	own, hung := onStorage(ctx, h, svc.FullName()+" definition", func() (bool, error) { return namesLibvirtFile(svc), nil })
 	return !own && hung == nil
-}
-
-// abandoned returns the outcome of a migration whose libvirt call has not returned.
-func abandoned(j *job, g *guard) Outcome {
-	// Setting claimed prevents a migration that has not begun.
-	if notBegun := j.claimed.CompareAndSwap(false, true); notBegun || g.refusal() != nil {
-		return StillHere
-	}
-	return Uncertain
-}
-
-// conclude returns the result of a migration whose libvirt call has returned err.
-func (h *Host) conclude(ctx, after context.Context, j *job, t *tunnel, there *conn, m cluster.VM, err error) (Outcome, error) {
-	arrived, outcome := h.locateAfterMigration(after, j.conn, there, m, &t.finishSent)
-	if t.arrived = arrived; !arrived {
-		return outcome, cmp.Or(err, errors.New("libvirt reported success, but the VM's state on the two nodes does not confirm it"))
-	}
-	j.report(ctx, there)
-	if err := t.guard.Load().brokenSince(ctx); err != nil {
-		h.note(m.Name, "the VM has migrated with all its writes, but a check failed just after the switchover: "+err.Error())
-	}
-	return 0, nil
 }
 
 // TargetCheck returns an error if node cannot take over the VM with the given live definition.
@@ -253,26 +218,4 @@ func checkTargetFree(ctx context.Context, there *conn, m cluster.VM) error {
 		return fmt.Errorf("the VM is already active on the target: %s (%s)", o.State, o.Reason)
 	}
 	return nil
-}
-
-// locateAfterMigration queries both nodes for the VM until the result is final or limits.resolve expires.
-func (h *Host) locateAfterMigration(ctx context.Context, here, there *conn, m cluster.VM, finishSent *atomic.Bool) (arrived bool, outcome Outcome) {
-	ctx, cancel := context.WithTimeout(ctx, h.limits.resolve)
-	defer cancel()
-	see := func(c *conn) (s observation) {
-		s.VM, s.found, s.err = c.lookup(ctx, m.Name)
-		if s.found && !domxml.SameUUID(s.UUID, m.UUID) {
-			return observation{}
-		}
-		return s
-	}
-	for {
-		arrived, outcome, final := resolveMigration(see(here), see(there), finishSent.Load())
-		if final {
-			return arrived, outcome
-		}
-		if wait.Sleep(ctx, 2*h.limits.again) != nil {
-			return arrived, outcome
-		}
-	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // migrateFlags maps the migrate_options that take no argument to libvirt flags. Options mapped to 0
-// request behavior that is already the default.
+// request behavior that is already the default, or only choose who coordinates the migration, which is always cmand.
 var migrateFlags = map[string]libvirt.DomainMigrateFlags{
 	"--live":              0,
 	"--p2p":               0,
@@ -53,7 +53,8 @@ func migration(vm *conf.VM, persistent bool) (libvirt.DomainMigrateFlags, *libvi
 	if err != nil {
 		return 0, nil, err
 	}
-	flags, params := libvirt.MIGRATE_PEER2PEER, &libvirt.DomainMigrateParameters{}
+	var flags libvirt.DomainMigrateFlags
+	params := &libvirt.DomainMigrateParameters{}
 	if vm.Migrate != "pause" {
 		flags |= libvirt.MIGRATE_LIVE
 	}

@@ -11,7 +11,7 @@ type Outcome int
 
 const (
 	// Uncertain means that the VM may be on either node, on both, or on neither. It must not be started
-	// anywhere until an administrator or fencing has resolved that.
+	// anywhere until both nodes have reported or were fenced.
 	Uncertain  Outcome = iota
 	StillHere          // the VM is still on the source (exit status 150 of the RHCS vm agent)
 	NotRunning         // the VM was not running on the source (exit status 7)
@@ -71,28 +71,22 @@ func (s observation) executing() bool {
 	return true
 }
 
-// resolveMigration determines where the VM is, from the reports of the source and the target. Either
-// `arrived` is true, or `outcome` describes the failure. `final` is false if the caller should query again,
-// because a host did not respond or a QEMU is still being cleaned up. libvirt's migration call must already
-// have returned on the source. finishSent means that the target was asked to resume the guest, and may have
-// done so.
-func resolveMigration(here, there observation, finishSent bool) (arrived bool, outcome Outcome, final bool) {
+// resolveMigration determines where the VM is after its migration has ended, from the handover and the reports of both
+// nodes. Either `arrived` is true, or `outcome` describes the failure. `final` is false if the caller should query again,
+// because a QEMU is still being cleaned up. The caller does not wait for a silent target, which the cluster can ask better.
+func resolveMigration(here, there observation, h cluster.Handover) (arrived bool, outcome Outcome, final bool) {
+	goneHere := here.err == nil && !here.Running
 	switch {
-	case here.err != nil || there.err != nil:
-		// The source's report alone can suffice: a guest that executes here has not been handed over,
-		// unless the finish call was sent and its reply was lost.
-		if here.err == nil && here.executing() && !finishSent {
-			return false, StillHere, true
-		}
-		return false, Uncertain, false
-	case !here.Running && there.executing():
-		return true, 0, true
-	case here.executing() && !there.Running:
-		return false, StillHere, true
-	case !here.Running && !there.Running:
+	case here.executing() && there.executing(): // another tool has interfered
 		return false, Uncertain, true
-	case here.executing() && !there.executing():
-		return false, StillHere, false // the target's QEMU has not exited yet
+	case h.SourceMayResume() && goneHere:
+		return false, Uncertain, !there.Running
+	case h.SourceMayResume():
+		return false, StillHere, !there.Running && (here.err != nil || here.executing())
+	case here.executing():
+		return false, Uncertain, true
+	case there.executing(), there.err != nil && h == cluster.HandoverDone:
+		return true, 0, goneHere
 	}
-	return false, Uncertain, false
+	return false, Uncertain, !here.Running && !there.Running
 }

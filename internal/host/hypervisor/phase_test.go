@@ -14,10 +14,8 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestDeathAfterTheSwitch cuts everything that a migration runs through, as
-// the death of cmand does, when the guest has stopped on the source: before
-// the target is told to resume it, or after it was, before the source
-// hears of that.
+// TestDeathAfterTheSwitch cuts the SSH connection when the guest has stopped on the source: while the finish call is on
+// its way, or its reply. No disk lock keeps the two copies apart.
 func TestDeathAfterTheSwitch(t *testing.T) {
 	prereq.Long(t)
 	h := newHosts(t)
@@ -27,9 +25,9 @@ func TestDeathAfterTheSwitch(t *testing.T) {
 		cut  moment
 		disk bool
 	}{
-		{"before the target is told to go on", beforeFinish, false},
-		{"before the source hears that it goes on", afterFinish, true},
-		{"the same without a disk", afterFinish, false},
+		{"the call is lost", beforeFinish, false},
+		{"the reply is lost", afterFinish, false},
+		{"the same with image locks", afterFinish, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			g := h.guest(t, fmt.Sprintf("guest%d%v", test.cut, test.disk), 128, 0, false)
@@ -51,40 +49,17 @@ func TestDeathAfterTheSwitch(t *testing.T) {
 				return &dying{remote: r, at: test.cut}, err
 			}
 			err := mortal.Migrate(t.Context(), g.svc, "target", nil)
-			wantOutcome(t, err, Uncertain, "client socket is closed")
-			if test.cut == afterFinish && !test.disk {
-				// libvirt resumes the source, and nothing keeps the two apart:
-				// all that can be done is not to call it well.
-				for _, host := range []*Host{here, there} {
-					wantState(t, host, g.svc.Name, "running")
-					if err := host.Destroy(t.Context(), g.svc.Name); err != nil {
-						t.Error(err)
-					}
-				}
-				return
+			wantOutcome(t, err, Uncertain, "has not confirmed the switchover")
+			// With another reason, libvirt would have given the images back to root.
+			if m := wantState(t, here, g.svc.Name, "shut off"); m.Reason != "migrated" {
+				t.Errorf("here: %+v", m)
 			}
-			g.counts(t) // on one host alone: two would repeat numbers
-			if test.cut == beforeFinish {
-				if m := wantState(t, here, g.svc.Name, "running"); m.Reason != "migration canceled" {
-					t.Errorf("here: %+v", m)
-				}
-				wantState(t, there, g.svc.Name, "")
-			} else {
-				// The target's image lock makes the resume fail. libvirt 11 then changes the reason.
-				if m := wantState(t, here, g.svc.Name, "paused"); m.Reason != "migrating" && m.Reason != "API error" {
-					t.Errorf("here: %+v", m)
-				}
-				if m := wantState(t, there, g.svc.Name, "running"); m.Reason != "migrated" {
-					t.Errorf("there: %+v", m)
-				}
-				// What was left here does not wake up again, and ends when told to.
-				if err := here.Destroy(t.Context(), g.svc.Name); err != nil {
-					t.Error(err)
-				}
-				g.counts(t)
-				if err := there.Destroy(t.Context(), g.svc.Name); err != nil {
-					t.Error(err)
-				}
+			if test.cut == afterFinish {
+				wantState(t, there, g.svc.Name, "running")
+				g.counts(t) // two copies would repeat numbers
+			}
+			if err := there.Destroy(t.Context(), g.svc.Name); err != nil {
+				t.Error(err)
 			}
 		})
 	}
@@ -139,8 +114,9 @@ type rpcConn struct {
 }
 
 func (c *rpcConn) Write(p []byte) (int, error) {
-	watch := finishSniffer{Conn: discard{}, finishSent: &c.told} // libvirt writes a call at a time
-	watch.Write(p)
+	if len(p) >= rpcHeader && message(p).is(rpcFinish) { // the tunnel writes whole messages
+		c.told.Store(true)
+	}
 	if c.told.Load() && c.dying.at == beforeFinish {
 		c.dying.die()
 		return 0, net.ErrClosed
@@ -156,8 +132,3 @@ func (c *rpcConn) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
-
-// discard is a connection that takes everything.
-type discard struct{ net.Conn }
-
-func (discard) Write(p []byte) (int, error) { return len(p), nil }

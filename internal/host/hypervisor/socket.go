@@ -29,6 +29,13 @@ const (
 	maxSocketPath = 107 // unix(7), without the closing zero byte
 )
 
+func (h *Host) makeSocketDir() error {
+	if err := os.Mkdir(h.socketDir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("cannot create the migration socket directory: %w", err)
+	}
+	return nil
+}
+
 // socketDirScript returns a shell script that creates dir on a migration target. Root and QEMU's group can
 // create sockets there. Group members cannot list the directory or remove each other's sockets. Several
 // migrations can run the script at once.

@@ -52,7 +52,7 @@ func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
 // connections that the local socket accepted before. QEMU opens its main channel first and then the parallel
 // ones. Older versions distinguish the channels only by that order, so the main channel must be connected
 // before another one is dialed.
-func (t *tunnel) carry(near net.Conn, far string, n int) {
+func (t *tunnel) carry(near net.Conn, far string, n int, f rpcFilter) {
 	memory := far == t.mig
 	if memory && n == 0 {
 		t.main = near
@@ -72,10 +72,11 @@ func (t *tunnel) carry(near net.Conn, far string, n int) {
 		dialled()
 		if memory {
 			c = countingConn{c, &t.sent}
-		} else {
-			c = &finishSniffer{Conn: c, finishSent: &t.finishSent, discarded: &t.discarded, admit: t.admitFinish}
 		}
-		t.join(near, c)
+		if f.until != nil {
+			defer context.AfterFunc(f.until, func() { near.Close(); c.Close() })()
+		}
+		t.join(filtered(near, f.reply), filtered(c, f.call))
 	})
 	if memory && n == 0 {
 		<-dialling.Done()
@@ -121,13 +122,13 @@ func (t *tunnel) sendStream(near net.Conn, via remote) {
 // reapTarget destroys the target's QEMU if it outlives a failed parallel migration. QEMU 7.2 can wait forever
 // for a lost stream, and both libvirtds then wait for that QEMU's monitor. reapTarget acts only after the
 // source has canceled the migration, because the guest can then never resume on the target.
-func (t *tunnel) reapTarget(there *conn, name string) {
+func (t *tunnel) reapTarget(there *conn, name string, s *switchover) {
 	if len(t.streams) == 0 {
 		return
 	}
 	t.begin(func() {
 		for overdue := false; !overdue; {
-			overdue = t.discarded.Load()
+			overdue = s.discarded.Load()
 			if wait.Sleep(t.ctx, there.limits.job) != nil {
 				return
 			}

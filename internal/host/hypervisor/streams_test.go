@@ -59,23 +59,6 @@ func TestStreamCount(t *testing.T) {
 	}
 }
 
-func TestOnlyACancelledFinishDiscardsTheTarget(t *testing.T) {
-	for cancelled := range uint32(2) {
-		var calls []byte
-		for _, call := range [][2]uint32{{304, 1}, {rpcFinish, cancelled}, {23, 1}} {
-			calls = append(calls, xdr(uint32(24), uint32(rpcProgram), uint32(1), call[0], ^uint32(0), call[1])...)
-		}
-		for split := range calls {
-			w := finishSniffer{Conn: discard{}, finishSent: new(atomic.Bool), discarded: new(atomic.Bool)}
-			w.Write(calls[:split])
-			w.Write(calls[split:])
-			if got := w.discarded.Load(); got != (cancelled == 1) {
-				t.Errorf("cancelled %d, split at %d: discarded = %v", cancelled, split, got)
-			}
-		}
-	}
-}
-
 func TestLostStreamFailsOnlyTheMainChannel(t *testing.T) {
 	for _, dialErr := range []error{nil, errors.New("refused")} {
 		main, qemuMain := net.Pipe()

@@ -35,47 +35,34 @@ type remote interface {
 const acceptAgain = 100 * time.Millisecond
 
 // tunnel carries one migration. It forwards two local UNIX sockets through SSH to sockets on the target.
-// The tunnel runs inside this process. If the process dies, libvirt loses its connection to the target and
-// cancels the migration, and the guest keeps running on this node.
+// The tunnel runs inside this process, and ends with it.
 type tunnel struct {
-	ssh        remote
-	keep       func()   // keeps the SSH connection open for the next migration
-	streams    []remote // one SSH connection per parallel stream; empty for a single stream
-	main       net.Conn // QEMU's main migration channel, the first connection to the socket `mig`
-	arrived    bool     // the migration succeeded, so the target's QEMU has removed its socket
-	libvirtd   string   // path of libvirtd's socket on the target
-	virt       string   // local socket that leads to the target's libvirtd
-	mig        string   // local socket that leads to the target's QEMU, at the same path there
-	direct     endpoint // the destination of the memory; zero if it goes through SSH
-	listeners  []net.Listener
-	wg         sync.WaitGroup
-	ctx        context.Context // canceled by tunnel.close
-	cancel     context.CancelFunc
-	finishSent atomic.Bool   // libvirt's finish call was sent, so the target may have resumed the guest
-	discarded  atomic.Bool   // the source has told the target that the migration failed
-	sent       atomic.Uint64 // bytes sent to the target's QEMU
-	dropped    atomic.Bool   // a forwarded connection closed while data was being sent
+	ssh       remote
+	keep      func()   // keeps the SSH connection open for the next migration
+	streams   []remote // one SSH connection per parallel stream; empty for a single stream
+	main      net.Conn // QEMU's main migration channel, the first connection to the socket `mig`
+	arrived   bool     // the migration succeeded, so the target's QEMU has removed its socket
+	libvirtd  string   // path of libvirtd's socket on the target
+	virt      string   // local socket that leads to the target's libvirtd
+	mig       string   // local socket that leads to the target's QEMU, at the same path there
+	direct    endpoint // the destination of the memory; zero if it goes through SSH
+	listeners []net.Listener
+	wg        sync.WaitGroup
+	ctx       context.Context // canceled by tunnel.close
+	cancel    context.CancelFunc
+	sent      atomic.Uint64 // bytes sent to the target's QEMU
+	dropped   atomic.Bool   // a forwarded connection closed while data was being sent
 
 	mu    sync.Mutex
 	fault error // the first error in the tunnel
-
-	guard atomic.Pointer[guard] // decides whether the finish call passes; set before the migration begins
-}
-
-// admitFinish returns an error if the call that resumes the guest must not reach the target.
-func (t *tunnel) admitFinish() error {
-	if g := t.guard.Load(); g != nil {
-		return g.admit(t.ctx)
-	}
-	return nil
 }
 
 // openTunnel connects to the target over SSH and listens on the two local sockets for a migration of the named
 // VM. It also checks that the target has a libvirtd, and creates the directory in which the target's QEMU will
 // listen. The context `after` is for cleanup that must run even if ctx has ended.
 func (h *Host) openTunnel(ctx, after context.Context, to ssh.Destination, name string, streams int) (*tunnel, error) {
-	if err := os.Mkdir(h.socketDir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
-		return nil, fmt.Errorf("cannot create the migration socket directory: %w", err)
+	if err := h.makeSocketDir(); err != nil {
+		return nil, err
 	}
 	t := new(tunnel)
 	t.virt, t.mig = socketPaths(h.socketDir, name)
@@ -134,10 +121,10 @@ func (t *tunnel) firstSteps(ctx context.Context, socketDir string) []func() erro
 }
 
 func (t *tunnel) listen() error {
-	if err := t.forward(t.virt, t.libvirtd); err != nil {
+	if err := t.forward(t.virt, t.libvirtd, rpcFilter{}); err != nil {
 		return err
 	}
-	if err := t.forward(t.mig, t.mig); err != nil || len(t.streams) == 0 {
+	if err := t.forward(t.mig, t.mig, rpcFilter{}); err != nil || len(t.streams) == 0 {
 		return err
 	}
 	return admitQEMU(t.mig)
@@ -166,7 +153,7 @@ func firstSocket(r remote) (string, error) {
 }
 
 // forward listens on path and forwards each connection to the target's socket at path `far`.
-func (t *tunnel) forward(path, far string) error {
+func (t *tunnel) forward(path, far string, f rpcFilter) error {
 	os.Remove(path)
 	l, err := listen(path)
 	if err != nil {
@@ -177,17 +164,17 @@ func (t *tunnel) forward(path, far string) error {
 		return err
 	}
 	t.listeners = append(t.listeners, l)
-	t.begin(func() { t.accept(l, far) })
+	t.begin(func() { t.accept(l, far, f) })
 	return nil
 }
 
 // accept forwards connections until l is closed.
-func (t *tunnel) accept(l net.Listener, far string) {
+func (t *tunnel) accept(l net.Listener, far string, f rpcFilter) {
 	for n := 0; ; {
 		near, err := l.Accept()
 		switch {
 		case err == nil:
-			t.carry(near, far, n)
+			t.carry(near, far, n, f)
 			n++
 			continue
 		case errors.Is(err, net.ErrClosed):

@@ -120,7 +120,7 @@ func TestEachHalfClosesOnItsOwn(t *testing.T) {
 	tun := &tunnel{ssh: echoing{&far{closed: make(chan struct{})}}}
 	tun.ctx, tun.cancel = context.WithCancel(t.Context())
 	path := t.TempDir() + "/s"
-	if err := tun.forward(path, "/far"); err != nil {
+	if err := tun.forward(path, "/far", rpcFilter{}); err != nil {
 		t.Fatal(err)
 	}
 	near, err := net.Dial("unix", path)
@@ -167,7 +167,7 @@ func TestAcceptFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	tun.listeners = []net.Listener{l}
-	tun.begin(func() { tun.accept(&unlucky{Listener: l}, "/far") })
+	tun.begin(func() { tun.accept(&unlucky{Listener: l}, "/far", rpcFilter{}) })
 	near, err := net.Dial("unix", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
