@@ -48,6 +48,7 @@ func (d *Daemon) followGuests(ctx context.Context, ev cluster.VMEvent) {
 		d.verifyRuns(ctx)
 		return
 	}
+	d.hardStops.noteShutdown(ev.VM)
 	r, ok := d.ownRun(ev.VM.Name)
 	switch {
 	case !ok || ev.FilesOnly:

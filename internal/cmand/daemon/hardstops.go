@@ -62,11 +62,13 @@ type hardStops struct {
 	ledger hardstop.Ledger
 	config *conf.Config
 	news   []hardstop.Stop // those to multicast
+
+	departures map[string]*departure // by service
 }
 
 // openHardStops reads the ledger, and accounts for the guests that have ended with the host's previous boot.
 func openHardStops(l *link, o *Options, past *history) *hardStops {
-	h := &hardStops{link: l, o: o, history: past, config: l.conf(), losses: map[cluster.NodeID]hardstop.Loss{},
+	h := &hardStops{link: l, o: o, history: past, config: l.conf(), losses: map[cluster.NodeID]hardstop.Loss{}, departures: map[string]*departure{},
 		unsaved: make(chan struct{}, 1), unsent: make(chan struct{}, 1), saving: make(chan struct{}, 1)}
 	stored, alive, err := readLedger(h.path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -194,6 +196,7 @@ func (h *hardStops) follow() {
 	h.config = m.Conf()
 	var changed bool
 	if m.Quorate {
+		h.followDepartures(m)
 		changed = h.ledger.Follow(m.Placements(), m.Shown(m.Now), now())
 	} else {
 		changed = h.ledger.LoseSight(now())

@@ -63,6 +63,32 @@ func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	}
 }
 
+// MigrationTarget returns the node to which `from` is migrating a VM, or 0.
+func (m *Manager) MigrationTarget(name string, from cluster.NodeID) cluster.NodeID {
+	if s := m.Services[name]; s != nil && s.PendingMigration != nil && s.PendingMigration.From == from {
+		return s.PendingMigration.To
+	}
+	return 0
+}
+
+// LostInMigration reports whether a VM that `from` has begun to migrate now runs nowhere, although nothing has stopped
+// it. `known` is false until the cluster has found that out.
+func (m *Manager) LostInMigration(name string, from cluster.NodeID) (lost, known bool) {
+	s := m.Services[name]
+	if s == nil {
+		return false, true
+	}
+	switch s.State {
+	case cluster.Started:
+		return false, s.Owner != from || s.Job == nil
+	case cluster.Starting, cluster.Recovering, cluster.Stopped:
+		return true, s.State == cluster.Starting || len(s.MayRun) == 0
+	case cluster.Recoverable, cluster.Uninitialized:
+		return false, false
+	}
+	return false, true
+}
+
 // migrateNow starts a migration that was waiting for a slot, if its target is still eligible.
 func (m *Manager) migrateNow(s *service) {
 	j := s.Job
@@ -176,8 +202,8 @@ func (m *Manager) resolveMigration(s *service) {
 	switch {
 	case len(j.RunningOn) > 1:
 		m.duplicateFound(s)
-	case !sure && !slices.ContainsFunc(j.Unknown, m.answering().Has):
-		// The nodes that did not answer will either report later or be fenced.
+	case !sure && (m.protocol >= featureSettles || !slices.ContainsFunc(j.Unknown, m.answering().Has)):
+		// The nodes that did not answer will either report later or be fenced. The search of each start asks them again.
 		m.disown(s, source, cluster.Recoverable)
 		s.Changed = m.Now
 		j.addReason(reason.New(whyNotYetKnownOn, m.names(j.Unknown)))

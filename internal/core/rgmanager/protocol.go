@@ -8,6 +8,11 @@ const (
 	NewestProtocol = 16 // release 0.9.0
 )
 
+// The features of protocol 16.
+const (
+	featureSettles = 16 // a VM whose migration has an unknown result is searched for until it is found, and never failed
+)
+
 // speak switches to the protocol version of a view. 0 keeps the current version.
 func (m *Manager) speak(protocol int) {
 	if protocol > m.protocol {

@@ -44,7 +44,7 @@ func init() {
 }
 
 // faultyFS passes requests on to a directory. It caches nothing, so every system call sees the
-// current mode. File locks are local to the host.
+// current mode. File locks are local to the host, unless share.shareLocks was called.
 type faultyFS struct {
 	fuse.RawFileSystem
 	host, modeFile string
@@ -65,6 +65,8 @@ func serveShare(name, host string) error {
 	// libvirt migrates only on a shared file system, and knows this FUSE type as one.
 	options := fs.Options{EntryTimeout: &never, AttrTimeout: &never, MountOptions: fuse.MountOptions{Name: "glusterfs", FsName: storageName + ":/" + name,
 		DirectMountStrict: true, AllowOther: true, DisableXAttrs: true, DisableReadDirPlus: true, DisableSplice: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}}
+	_, err = os.Stat(filepath.Join(dir, "locks"))
+	options.EnableLocks = err == nil
 	server, err := fuse.NewServer(&faultyFS{fs.NewNodeFS(root, &options), host, filepath.Join(dir, host), writes}, sharePath(name), &options.MountOptions)
 	if err != nil {
 		return err

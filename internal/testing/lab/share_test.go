@@ -52,6 +52,9 @@ func (s *share) mount(t testing.TB, h *Host) {
 	}
 }
 
+// shareLocks makes the hosts that mount the share from now on see each other's file locks, as NFS does.
+func (s *share) shareLocks(t testing.TB) { allSucceed(t, os.WriteFile(s.dir+"/locks", nil, 0o644)) }
+
 // set changes how the share answers some hosts, and returns the time of the change.
 func (s *share) set(t testing.TB, mode storageMode, hosts ...*Host) time.Time {
 	t.Helper()
@@ -72,6 +75,8 @@ type writer struct {
 	driver    string // attributes of the disk's <driver>; empty: error_policy='stop'
 	idles     bool   // after its first write
 	powersOff bool   // after its first write
+	qcow2     bool
+	ballast   bool // half of its memory is random
 }
 
 const writerMagic = "WRITER\n\x00"
@@ -121,13 +126,25 @@ func (w writer) define(t testing.TB, h *Host) {
 	if w.source != "" {
 		source = "type='volume'><source " + w.source + "/>"
 	}
+	format, commandLine := "raw", UnalignedRAM(16)
+	if w.qcow2 {
+		format = "qcow2"
+	}
+	if w.ballast {
+		run(t, h, "sh", "-c", "head -c 8M /dev/urandom >"+SharedDir+"/ballast")
+		loader := "<qemu:arg value='-device'/><qemu:arg value='loader,addr=0x400000,force-raw=on,file=" + SharedDir + "/ballast'/>"
+		commandLine = strings.Replace(commandLine, "</qemu:commandline>", loader+"</qemu:commandline>", 1)
+	}
 	definition := fmt.Sprintf(`<domain type='qemu'><name>%s</name><memory unit='MiB'>16</memory>
 <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/><tcg><tb-cache unit='MiB'>4</tb-cache></tcg></features>
 <devices><controller type='usb' model='none'/><memballoon model='none'/>
-<disk %s<driver name='qemu' type='raw' cache='none' %s/><target dev='hda' bus='ide'/></disk>%s</devices>
-%s</domain>`, w.name, source, cmp.Or(w.driver, "error_policy='stop'"), w.devices, UnalignedRAM(16))
+<disk %s<driver name='qemu' type='%s' cache='none' %s/><target dev='hda' bus='ide'/></disk>%s</devices>
+%s</domain>`, w.name, source, format, cmp.Or(w.driver, "error_policy='stop'"), w.devices, commandLine)
 	file := "/root/" + w.name + ".xml"
 	allSucceed(t, err, os.WriteFile(filepath.Join(w.share.dir, "data", w.name+".img"), disk, 0o644), h.WriteFile(file, definition, 0o644))
+	if w.qcow2 {
+		run(t, h, "sh", "-c", fmt.Sprintf("cd %s/%s/data; qemu-img convert -O qcow2 %s.img new && mv new %[3]s.img", SharedDir, w.share.name, w.name))
+	}
 	run(t, h, "virsh", "define", file)
 }
 
@@ -175,7 +192,8 @@ func (w writer) checkHistory(t testing.TB) int {
 	t.Helper()
 	var last arrival
 	for _, a := range w.arrivals(t) {
-		repeated := a.boot == last.boot && a.count == last.count // QEMU repeats a write that failed partly
+		// QEMU repeats a write that failed partly. From another host, the same write shows a second copy.
+		repeated := a.boot == last.boot && a.count == last.count && a.host == last.host
 		if next := a.count == last.count+1 && (a.boot == last.boot || a.boot == last.boot+1); !next && !repeated {
 			t.Errorf("%s: the write %+v follows %+v", w.name, a, last)
 			break

@@ -1,0 +1,281 @@
+package lab
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"fangnetz/internal/testing/prereq"
+)
+
+// migrationFault is what strikes one side of a migration.
+type migrationFault struct{ what, side string }
+
+var (
+	shortLoss     = migrationFault{"short loss", "source"}
+	lastingLosses = []migrationFault{{"lasting loss", "source"}, {"lasting loss", "target"}}
+	powerCuts     = []migrationFault{{"power cut", "source"}, {"power cut", "target"}}
+	briefFaults   = append([]migrationFault{shortLoss, {"cmand", "source"}, {"cmand", "target"}, {"libvirtd", "source"},
+		{"libvirtd", "target"}, {"SSH", "source"}, {"SSH", "target"}}, powerCuts...)
+)
+
+// mayRestart reports whether a fault can take away the only copy that may continue.
+func (f migrationFault) mayRestart(at phase) bool {
+	sent := slices.Index(allPhases, at) >= slices.Index(allPhases, finishOnWire)
+	switch {
+	case f.what == "lasting loss": // either node of a pair can lose
+		return true
+	case at == finishOnWire:
+		return f != shortLoss && f != migrationFault{"cmand", "target"}
+	case f.what == "power cut":
+		return sent == (f.side == "target")
+	}
+	return at == finishArrived && f == migrationFault{"libvirtd", "target"}
+}
+
+// switchoverLab is the cluster of ccs --setup with one writer guest.
+type switchoverLab struct {
+	*witnessPair
+	guest writer
+	// source is the host from which the guest must migrate, or nil.
+	source *Host
+}
+
+func newSwitchoverLab(t *testing.T, l *Lab, guest writer, edits ...string) *switchoverLab {
+	if guest.qcow2 {
+		newShare(t, "pair").shareLocks(t)
+	}
+	p := witnessPairIn(t, l)
+	guest.name, guest.share, guest.ballast = "vm1", p.share, true
+	guest.define(t, p.host1)
+	p.guests = []writer{guest}
+	p.form(t, edits...)
+	p.place(t, p.host1, guest)
+	return &switchoverLab{witnessPair: p, guest: guest}
+}
+
+// strikeAll strikes a migration with each fault at each phase.
+func (l *switchoverLab) strikeAll(t *testing.T, phases []phase, faults ...migrationFault) {
+	for _, at := range phases {
+		for _, f := range faults {
+			l.step(t, fmt.Sprintf("%s/%s/%s", at, f.what, f.side), func(t *testing.T) { l.strike(t, at, f) })
+		}
+	}
+}
+
+func (l *switchoverLab) strike(t *testing.T, at phase, f migrationFault) {
+	from := l.awaitOwner(t)
+	if l.source != nil && from != l.source {
+		awaitScript(t, from, "clusvcadm -M vm:vm1 -m "+l.source.ClusterName())
+		from = l.awaitOwner(t)
+	}
+	to := l.Hosts[from.number%len(l.Hosts)]
+	awaitScript(t, from, "clusvcadm --dry-run -M vm:vm1 -m "+to.ClusterName())
+	victim, boots, reported := map[string]*Host{"source": from, "target": to}[f.side], l.guest.checkHistory(t), l.hardStops(t, from)
+	release := holdMigration(t, "vm1", from, to, at)
+	struck := time.Now()
+	switch f.what {
+	case "short loss":
+		must(t, victim.Cut(t.Context(), Cluster))
+		release()
+		time.Sleep(10 * time.Second)
+		must(t, victim.Mend(t.Context(), Cluster))
+	case "lasting loss":
+		must(t, victim.Cut(t.Context(), Cluster))
+		release()
+		l.awaitFencing(t, struck)
+	case "power cut":
+		must(t, victim.PowerOff())
+		release()
+		l.awaitFencing(t, struck)
+	case "SSH":
+		killSSH(t, victim, f.side)
+		release()
+	default:
+		victim.Signal(syscall.SIGKILL, Named(f.what))
+		release()
+		time.Sleep(2 * time.Second) // as systemd would
+		if l.guest.checkHistory(t); f.what == "cmand" {
+			l.startUnit(t, victim)
+		} else {
+			must(t, victim.Start(t.Context(), f.what))
+		}
+	}
+	owner := l.awaitOwner(t) // before the repair of a lasting fault
+	restarted := l.guest.checkHistory(t) > boots
+	t.Logf("runs on the %s; restarted: %v; longest pause: %v", map[*Host]string{from: "source", to: "target"}[owner], restarted, l.longestPause(t, struck))
+	if restarted && !f.mayRestart(at) {
+		t.Error("the guest has restarted")
+	}
+	if restarted && l.source == nil {
+		eventually(t, time.Minute, "the hard stop is reported", func() string {
+			return map[bool]string{false: "it is not"}[l.hardStops(t, owner) > reported]
+		})
+	}
+	must(t, victim.Mend(t.Context(), Cluster))
+	l.bringUp(t, l.Hosts...)
+	l.awaitWhole(t)
+	l.wantOneCopy(t)
+	if !restarted && (l.guest.checkHistory(t) > boots || l.hardStops(t, owner) > reported) {
+		t.Error("the repair has restarted the guest, or a false hard stop is reported")
+	}
+}
+
+// killSSH ends the SSH connections of a migration at one end.
+func killSSH(t *testing.T, h *Host, side string) {
+	if side == "target" {
+		run(t, h, "pkill", "-9", "-f", "^sshd(-session)?: root")
+		return
+	}
+	for _, p := range h.Processes(Named("cmand")) {
+		if closeSSH(t, p) > 0 {
+			return
+		}
+	}
+	t.Fatal("cmand has no SSH connection")
+}
+
+// awaitFencing waits until a node has been fenced since a time.
+func (l *switchoverLab) awaitFencing(t *testing.T, since time.Time) {
+	eventually(t, witnessDeadline, "a node is fenced", func() string {
+		time.Sleep(time.Second)
+		for _, h := range l.members() {
+			var d struct{ History []timedEntry }
+			out, _ := h.Run(t.Context(), "clustat", "--history", "--json")
+			fenced := func(e timedEntry) bool { return e.What == "fence" && e.Result == "Success" && e.end().After(since) }
+			if json.Unmarshal([]byte(out.Stdout), &d) == nil && slices.ContainsFunc(d.History, fenced) {
+				return ""
+			}
+		}
+		return "none is"
+	})
+}
+
+func (l *switchoverLab) members() []*Host {
+	return slices.DeleteFunc(slices.Clone(l.Hosts), func(h *Host) bool { return len(h.Processes(Named("cmand"))) == 0 })
+}
+
+// awaitOwner waits until the guest writes on a host that reports it as started, and has no migration. The test fails as
+// soon as two copies write, or the VM is failed.
+func (l *switchoverLab) awaitOwner(t *testing.T) (owner *Host) {
+	t.Helper()
+	eventually(t, witnessDeadline, "the guest runs, and the cluster knows where", func() string {
+		for _, h := range l.members() {
+			if st := clustat(t, h); st != nil && strings.HasPrefix(st.service("vm:vm1"), "failed") {
+				t.Fatalf("%s reports that the VM is failed", h.Name)
+			}
+		}
+		owner = l.Host(l.guest.awaitWrite(t, witnessDeadline, time.Now(), nil).host)
+		if l.guest.checkHistory(t); t.Failed() {
+			t.FailNow()
+		}
+		if st := clustat(t, owner); st == nil || st.service("vm:vm1") != "started "+owner.ClusterName() {
+			return fmt.Sprintf("%s reports %+v", owner.Name, st)
+		}
+		return map[bool]string{true: "it is migrating"}[!strings.Contains(try(t, owner, "virsh", "domjobinfo", "vm1").Stdout, "None")]
+	})
+	return owner
+}
+
+// wantOneCopy waits until no paused copy is left. Its end must not have taken the image from the running one.
+func (l *switchoverLab) wantOneCopy(t *testing.T) {
+	t.Helper()
+	owner := l.awaitOwner(t)
+	eventually(t, vmDeadline, "one QEMU is left", func() string {
+		for _, h := range l.Hosts {
+			if h != owner && len(h.Processes(QEMU("vm1"))) > 0 {
+				return h.Name + " has another"
+			}
+		}
+		return ""
+	})
+	info, err := os.Stat(l.share.dir + "/data/vm1.img")
+	if must(t, err); info.Sys().(*syscall.Stat_t).Uid == 0 {
+		t.Error("the image of the running guest belongs to root")
+	}
+}
+
+// hardStops returns the time of the guest's latest hard stop that a host has stored, or 0.
+func (l *switchoverLab) hardStops(t *testing.T, h *Host) (latest int64) {
+	var ledger struct {
+		Stops []struct {
+			Service string
+			Noticed int64
+		}
+	}
+	text, _ := h.ReadFile("/var/lib/cmand/hard-stops.json")
+	must(t, json.Unmarshal([]byte(text), &ledger))
+	for _, s := range ledger.Stops {
+		if s.Service == "vm:vm1" {
+			latest = max(latest, s.Noticed)
+		}
+	}
+	return latest
+}
+
+func (l *switchoverLab) longestPause(t *testing.T, since time.Time) (longest time.Duration) {
+	for _, a := range l.guest.arrivals(t) {
+		if a.at.After(since) {
+			longest, since = max(longest, a.at.Sub(since)), a.at
+		}
+	}
+	return longest.Round(time.Second)
+}
+
+// TestSwitchover loses the reply to the finish call. In release 0.8, the source then resumed the guest too.
+func TestSwitchover(t *testing.T) {
+	l := newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{})
+	l.strikeAll(t, []phase{resumed}, migrationFault{"cmand", "source"}, shortLoss)
+}
+
+func TestSwitchoverOfAPair(t *testing.T) {
+	prereq.Long(t)
+	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, briefFaults...)
+}
+
+func TestSwitchoverLastingLoss(t *testing.T) {
+	prereq.Long(t)
+	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, lastingLosses[0])
+}
+
+func TestSwitchoverOfThree(t *testing.T) {
+	prereq.Long(t)
+	newSwitchoverLab(t, rack(t, 3, programs(t)...), writer{}).strikeAll(t, allPhases, append(lastingLosses, shortLoss)...)
+}
+
+// switchoverFaults are all faults, for a pair whose lasting loss ends after shortOutage.
+var (
+	switchoverFaults = append(slices.Clone(briefFaults), lastingLosses[0])
+	shortOutage      = []string{`outage_timeout="180"`, `outage_timeout="40"`}
+)
+
+func TestSwitchoverWithImageLocks(t *testing.T) {
+	prereq.Long(t)
+	l := newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{qcow2: true}, shortOutage...)
+	if out := try(t, l.host2, "qemu-io", "-c", "read 0 512", l.guest.image()); !strings.Contains(out.Stderr, "lock") {
+		t.Fatalf("the hosts do not share the image's locks: %+v", out)
+	}
+	l.strikeAll(t, switchoverPhases, switchoverFaults...)
+}
+
+func TestSwitchoverOnTheDirectPath(t *testing.T) {
+	prereq.Long(t)
+	hosts := rack(t, 2, programs(t)...)
+	direct := fmt.Sprintf(`<rm migration_transport="tcp" migration_network="%s/24" `, hosts.Hosts[0].Address(Cluster))
+	l := newSwitchoverLab(t, hosts, writer{}, append([]string{"<rm ", direct}, shortOutage...)...)
+	l.strikeAll(t, append([]phase{transfer}, switchoverPhases...), switchoverFaults...)
+}
+
+func TestSwitchoverToThePreviousRelease(t *testing.T) {
+	prereq.Long(t)
+	hosts := rack(t, 2, programs(t)...)
+	(&story{Lab: hosts}).install(t, hosts.Hosts[1], previousCmand(t))
+	l := newSwitchoverLab(t, hosts, writer{}, shortOutage...)
+	l.source = l.host1
+	l.strikeAll(t, switchoverPhases, switchoverFaults...)
+}
