@@ -27,6 +27,8 @@ var changedDecisions = []struct{ release, change, files string }{
 	{"0.6.0", "a host shutdown shuts down frozen VMs", "0.2.0/shutdown_freeze 0.3.0/shutdown_freeze"},
 	{"0.8.0", "fault_fencing does not follow a requested stop", "0.5.0/fault_fencing"},
 	{"0.8.0", "a service is retried only if it has lacked a device or a link", "0.7.0/service_guarded"},
+	{"0.9.0", "a VM is not failed if the result of its migration is unknown", `0.1.0/libvirt_does_not_answer
+		0.3.0/libvirt_does_not_answer 0.5.0/libvirt_does_not_answer`},
 }
 
 // The files in testdata/RELEASE stand for users' scenarios, and must never be edited. Each is stored under the first

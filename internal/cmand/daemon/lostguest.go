@@ -13,6 +13,7 @@ import (
 type departure struct {
 	run      hardstop.Run
 	to       string
+	starting bool // the cluster was last seen starting the guest again
 	shutDown bool // the guest has powered itself off here
 }
 
@@ -24,10 +25,12 @@ func (h *hardStops) followDepartures(m *rgmanager.Manager) {
 		}
 	}
 	for service, d := range h.departures {
-		switch lost, known := m.LostInMigration(service, h.self); {
-		case !known:
+		fate := m.FateAfterMigration(service, h.self)
+		if fate == rgmanager.FateOpen || fate == rgmanager.FateStarting {
+			d.starting = fate == rgmanager.FateStarting
 			continue
-		case lost && !d.shutDown:
+		}
+		if lost := d.starting || fate == rgmanager.FateLost; lost && !d.shutDown {
 			cause := hardstop.Cause{Kind: hardstop.Died, At: now(), Reason: "a fault interrupted its migration to " + d.to}
 			s, _ := h.ledger.Add(hardstop.Stop{Service: service, Node: h.self, NodeName: h.config.NodeName(h.self), Noticed: now(),
 				Since: d.run.Since, Seen: d.run.Seen, Cause: cause})

@@ -71,22 +71,29 @@ func (m *Manager) MigrationTarget(name string, from cluster.NodeID) cluster.Node
 	return 0
 }
 
-// LostInMigration reports whether a VM that `from` has begun to migrate now runs nowhere, although nothing has stopped
-// it. `known` is false until the cluster has found that out.
-func (m *Manager) LostInMigration(name string, from cluster.NodeID) (lost, known bool) {
-	s := m.Services[name]
-	if s == nil {
-		return false, true
+// Fate is what the cluster knows about a guest whose migration has begun.
+type Fate int
+
+const (
+	FateOpen     Fate = iota // the cluster is migrating it or searching for it
+	FateStarting             // the cluster has not found it; the start still fails if the target receives it late
+	FateLost                 // it runs nowhere, although nothing has stopped it
+	FateKnown                // it is started, or an administrator has stopped it
+)
+
+// FateAfterMigration returns the fate of a VM that `from` has begun to migrate.
+func (m *Manager) FateAfterMigration(name string, from cluster.NodeID) Fate {
+	switch s := m.Services[name]; {
+	case s == nil:
+	case s.State == cluster.Starting:
+		return FateStarting
+	case s.State == cluster.Stopped && len(s.MayRun) == 0:
+		return FateLost
+	case s.State == cluster.Started && s.Owner == from && s.Job != nil,
+		slices.Contains([]cluster.State{cluster.Stopped, cluster.Recoverable, cluster.Recovering, cluster.Uninitialized}, s.State):
+		return FateOpen
 	}
-	switch s.State {
-	case cluster.Started:
-		return false, s.Owner != from || s.Job == nil
-	case cluster.Starting, cluster.Recovering, cluster.Stopped:
-		return true, s.State == cluster.Starting || len(s.MayRun) == 0
-	case cluster.Recoverable, cluster.Uninitialized:
-		return false, false
-	}
-	return false, true
+	return FateKnown
 }
 
 // migrateNow starts a migration that was waiting for a slot, if its target is still eligible.

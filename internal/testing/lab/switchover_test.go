@@ -121,7 +121,9 @@ func (l *switchoverLab) strike(t *testing.T, at phase, f migrationFault) {
 	l.bringUp(t, l.Hosts...)
 	l.awaitWhole(t)
 	l.wantOneCopy(t)
-	if !restarted && (l.guest.checkHistory(t) > boots || l.hardStops(t, owner) > reported) {
+	// The cluster counts a guest as lost with its source, unless it has learned of the switchover.
+	sourceEnded := f.what == "lasting loss" || f == powerCuts[0]
+	if !restarted && (l.guest.checkHistory(t) > boots || !sourceEnded && l.hardStops(t, owner) > reported) {
 		t.Error("the repair has restarted the guest, or a false hard stop is reported")
 	}
 }
