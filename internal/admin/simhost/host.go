@@ -20,6 +20,10 @@ type World struct {
 	Ends   func(h *Host, name string)
 	// Reaches reports whether one host can migrate a VM to another.
 	Reaches func(from, to *Host) bool
+	// Attended reports whether a host has a cmand. Settles is called when a migration leaves a paused copy on its
+	// source, and must have Host.Settle called.
+	Attended func(*Host) bool
+	Settles  func(h *Host, name string)
 	// Takes is a hook that blocks for the duration of a start, a stop or half a migration. If it is nil, these
 	// operations take no time.
 	Takes func()
@@ -59,6 +63,7 @@ type Host struct {
 	emigrated map[string]bool
 	shutDown  map[string]bool
 	moves     map[string]*diskJournal
+	leftovers map[string]*Run
 
 	broken map[string][]string // the affected VMs, by broken host resource (a key of `needs`)
 	w      *World
@@ -69,6 +74,7 @@ type Host struct {
 type Run struct {
 	Since       int64 // time at which it began to run on this host
 	Manual      bool  // started manually, without the cluster's knowledge
+	Outdated    bool  // its migration's target has resumed the guest
 	interrupted bool  // see Agents.Whole
 	Health      cluster.Health
 	Job         string // describes its libvirt job, such as a backup
@@ -84,6 +90,7 @@ func NewWorld() *World {
 	return &World{
 		Begins: func(*Host, string, *Run) {}, Ends: func(*Host, string) {},
 		Reaches: func(*Host, *Host) bool { return true }, Now: func() int64 { return 0 },
+		Attended: func(*Host) bool { return true }, Settles: (*Host).Settle,
 		Written: map[string]int{}, Content: map[string]int{}, lastImage: map[string]string{}, BootTime: map[string]int64{},
 		Starts: map[string]int{}, hosts: map[cluster.NodeID]*Host{}, injected: map[operation]Outcome{},
 	}
@@ -95,7 +102,7 @@ func (w *World) Host(id cluster.NodeID) *Host {
 	if h == nil {
 		h = &Host{ID: id, Runs: map[string]*Run{}, Incoming: map[string]int{}, Defined: map[string]bool{}, TPM: map[string]int{}, broken: map[string][]string{}, w: w}
 		h.Images, h.emigrated, h.moves = map[string]string{}, map[string]bool{}, map[string]*diskJournal{}
-		h.shutDown = map[string]bool{}
+		h.shutDown, h.leftovers = map[string]bool{}, map[string]*Run{}
 		w.hosts[id] = h
 	}
 	return h
@@ -160,5 +167,6 @@ func (h *Host) PowerOff() {
 	clear(h.emigrated)
 	clear(h.shutDown)
 	clear(h.moves)
+	clear(h.leftovers)
 	h.MutedUntil = 0
 }

@@ -35,7 +35,7 @@ func (h *Host) VMState(name string) cluster.VM {
 		m.Running, m.State, m.Reason = true, "paused", "user"
 	case h.Runs[name] != nil:
 		m.Running, m.State, m.Reason = true, "running", "booted"
-	case h.Incoming[name] > 0:
+	case h.Incoming[name] > 0 || h.leftovers[name] != nil:
 		m.Running, m.State, m.Reason = true, "paused", "migrating"
 	}
 	return m
@@ -206,20 +206,15 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 		return false, errors.New("the VM is not running on the source node")
 	case r.Job != "":
 		return true, cluster.BusyError(r.Job)
-	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil:
+	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil || to.leftovers[name] != nil:
 		return true, errors.New("the target node cannot accept the VM")
 	case to.Unusable(name) != nil:
 		return true, to.Unusable(name)
 	}
-	err = how.Do(func() {
-		delete(h.Runs, name)
-		delete(h.Defined, name)
-		to.TPM[name], to.Images[name] = h.TPM[name], h.Images[name]
-		delete(h.TPM, name)
-		delete(to.Incoming, name) // that QEMU now runs the guest
-		to.Begin(name, *r)
-	})
-	return how == Cleanly, err
+	if how == Works || how == Anyway || how == Dropped {
+		h.switchOver(name, to, how)
+	}
+	return how == Cleanly, how.Do(nil)
 }
 
 // Watch calls f for each VM that World.Crash stops on this host. It blocks until ctx is done.
@@ -276,6 +271,8 @@ func (h *Host) Start(name, with string) error {
 		return fmt.Errorf("%w: %w", ErrMuted, cluster.ErrUnstarted)
 	case h.Runs[name] != nil:
 		return nil
+	case h.leftovers[name] != nil:
+		return errLeftover
 	case with == "" && !h.Defined[name]:
 		return fmt.Errorf("%s is not defined on this node", name)
 	case with != "" && with != definition(name):
@@ -299,6 +296,7 @@ func (h *Host) Stop(name string) error {
 		return ErrMuted
 	case h.Runs[name] == nil:
 		delete(h.Incoming, name)
+		delete(h.leftovers, name)
 		return nil
 	}
 	return h.How("stop", name).Do(func() { h.End(name, "shutdown") })

@@ -16,6 +16,7 @@ const (
 	Cleanly Outcome = "cleanly" // the operation has no effect and reports failure
 	Anyway  Outcome = "anyway"  // the operation takes effect but reports failure
 	Lost    Outcome = "lost"    // a migration has no effect, fails, and leaves the VM's location unknown
+	Dropped Outcome = "dropped" // a migration's source has handed the guest over, and its target never resumes it
 	Lies    Outcome = "lies"    // the operation has no effect but reports success
 	Stalls  Outcome = "stalls"  // a migration hangs halfway until it is aborted
 )

@@ -16,7 +16,7 @@ type scheduleGenerator struct {
 	reaches []*regexp.Regexp
 }
 
-const allShares = 200
+const allShares = 204
 
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
@@ -31,6 +31,9 @@ var generators = []scheduleGenerator{
 	{name: "no-bmc", schedule: NewWithoutBMCs, share: 6, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`only its watchdog can fence it`),
 		regexp.MustCompile(`fence node. success`),
+	}},
+	{name: "switchovers", schedule: NewSwitchovers, share: 4, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`settles the paused copy`),
 	}},
 	{name: "random", schedule: New, share: 5},
 	{name: "keeping", schedule: NewKeeping, share: 4, reaches: []*regexp.Regexp{regexp.MustCompile(`keep running for outage_timeout`)}},

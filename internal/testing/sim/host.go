@@ -187,8 +187,11 @@ func (s *Sim) newWorld() *simhost.World {
 		h, o := s.host(from.ID), s.host(to.ID)
 		return o.powered && o.group == h.group && !h.parted.Has(o.ID)
 	}
+	w.Attended = func(h *simhost.Host) bool { return s.host(h.ID).proc != nil }
+	w.Settles = func(h *simhost.Host, name string) { s.host(h.ID).settleLeftover(name) }
 	w.Begins = func(h *simhost.Host, name string, r *simhost.Run) {
 		s.trace(h.ID, "machine %s runs", vmOf(name))
+		s.checkSwitchover(h, name, r)
 		s.followFork(location{name, h.ID})
 		s.checkImageAtStart(s.host(h.ID), name, r)
 		s.checkWitnessed(s.host(h.ID), name, r)

@@ -92,6 +92,9 @@ func (h *host) spawn() {
 		h.refuse("it is not a node of its cluster.conf")
 		return
 	}
+	for _, name := range h.Leftovers() {
+		h.settleLeftover(name)
+	}
 	h.armWatchdog(p.core.Conf())
 	p.arm()
 	p.monitor()
