@@ -38,7 +38,7 @@ const shareMark = "FANGNETZ_LAB_SHARE"
 
 func init() {
 	if name := os.Getenv(shareMark); name != "" {
-		fmt.Println(serveShare(name, os.Args[1]))
+		fmt.Println(serveShare(name, os.Args[1], os.Args[2], os.Args[3]))
 		os.Exit(1)
 	}
 }
@@ -51,7 +51,7 @@ type faultyFS struct {
 	writes         *os.File
 }
 
-func serveShare(name, host string) error {
+func serveShare(name, host, point, serverName string) error {
 	dir := filepath.Join(SharedDir, name)
 	root, err := fs.NewLoopbackRoot(filepath.Join(dir, "data"))
 	if err != nil {
@@ -63,11 +63,11 @@ func serveShare(name, host string) error {
 	}
 	var never time.Duration
 	// libvirt migrates only on a shared file system, and knows this FUSE type as one.
-	options := fs.Options{EntryTimeout: &never, AttrTimeout: &never, MountOptions: fuse.MountOptions{Name: "glusterfs", FsName: storageName + ":/" + name,
+	options := fs.Options{EntryTimeout: &never, AttrTimeout: &never, MountOptions: fuse.MountOptions{Name: "glusterfs", FsName: serverName + ":/" + name,
 		DirectMountStrict: true, AllowOther: true, DisableXAttrs: true, DisableReadDirPlus: true, DisableSplice: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}}
 	_, err = os.Stat(filepath.Join(dir, "locks"))
 	options.EnableLocks = err == nil
-	server, err := fuse.NewServer(&faultyFS{fs.NewNodeFS(root, &options), host, filepath.Join(dir, host), writes}, sharePath(name), &options.MountOptions)
+	server, err := fuse.NewServer(&faultyFS{fs.NewNodeFS(root, &options), host, filepath.Join(dir, host), writes}, point, &options.MountOptions)
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,7 @@ func closeAfter(t testing.TB, l *Lab) {
 		if err := l.Close(); err != nil {
 			t.Error(err)
 		}
+		checkImageLocks(t, l)
 		if t.Failed() || *keepLogs {
 			t.Logf("logs of the hosts: %s", l.Logs)
 		} else if err := l.RemoveLogs(); err != nil {

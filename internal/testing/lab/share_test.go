@@ -36,11 +36,17 @@ func newShare(t testing.TB, name string) *share {
 // mount starts the server of a host. It must be repeated after each boot.
 func (s *share) mount(t testing.TB, h *Host) {
 	t.Helper()
-	run(t, h, "sh", "-c", "mkdir -p "+sharePath(s.name)+"; [ -e /dev/fuse ] || mknod /dev/fuse c 10 229")
+	s.mountAt(t, h, sharePath(s.name), storageName)
+}
+
+// mountAt is mount with a mount point, and the name under which the host knows the server.
+func (s *share) mountAt(t testing.TB, h *Host, point, server string) {
+	t.Helper()
+	run(t, h, "sh", "-c", "mkdir -p "+point+"; [ -e /dev/fuse ] || mknod /dev/fuse c 10 229")
 	program, err := os.Open("/proc/self/exe") // the host's /tmp does not have it
 	allSucceed(t, err)
 	defer program.Close()
-	cmd, err := h.command(context.WithoutCancel(t.Context()), []string{"/proc/self/fd/3", h.Name})
+	cmd, err := h.command(context.WithoutCancel(t.Context()), []string{"/proc/self/fd/3", h.Name, point, server})
 	allSucceed(t, err)
 	cmd.Env, cmd.ExtraFiles = append(cmd.Env, shareMark+"="+s.name), []*os.File{program}
 	stdout, err := cmd.StdoutPipe()
@@ -206,6 +212,7 @@ func (w writer) checkHistory(t testing.TB) int {
 // holdLock takes QEMU's image locks in the view of one host, as an NFSv4 server does for a dead client.
 func (w writer) holdLock(t testing.TB, h *Host) (release func()) {
 	t.Helper()
+	expectLockConflicts(t)
 	fd, err := unix.Open(h.Path(w.image()), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	allSucceed(t, err)
 	for _, at := range []int64{100, 101, 201} {
