@@ -94,7 +94,9 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 		Certificates: func(vm *conf.VM) error { return hypervisor.CheckCertificates(ctx, "/", vm, me.Name) },
 		LockManager:  hypervisor.LockManager, LibvirtGuests: hypervisor.LibvirtGuests,
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
-		Readiness:  func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, p, req) },
+		Readiness: func(ctx context.Context, req readiness.Request) readiness.Report {
+			return checkReadiness(ctx, p, req, false)
+		},
 		XMLFile: func(svc conf.Service) (path, text string) {
 			file, _ := hypervisor.FileDefinition(svc) // the readiness check reports the error
 			return file.Path, file.Text

@@ -55,11 +55,14 @@ var serviceReader = sync.OnceValue(func() *resource.Host {
 	return h
 })
 
-// checkReadiness checks whether this node could start the requested VMs. It runs in the calling process.
-func checkReadiness(ctx context.Context, p paths, req readiness.Request) readiness.Report {
+// checkReadiness checks whether this node could start the requested VMs. It runs in the calling process, and changes
+// nothing unless `rescans` is set (see readiness.Node).
+func checkReadiness(ctx context.Context, p paths, req readiness.Request, rescans bool) readiness.Report {
 	h := hypervisor.Open(hypervisor.Options{})
 	defer h.Disconnect()
-	return readiness.Check(ctx, readinessNode(p, h), req)
+	n := readinessNode(p, h)
+	n.Rescans = rescans
+	return readiness.Check(ctx, n, req)
 }
 
 func hostTargets(p paths) []readiness.Target {
@@ -85,7 +88,9 @@ func probeCommand(p *paths, stdout io.Writer) *cli.Command {
 		Action: func(c *cli.Context) error {
 			n := readinessNode(*p, hypervisor.Open(hypervisor.Options{})) // the probes of libvirtd share one connection
 			local := health.Local{
-				CheckVMs:    func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, *p, req) },
+				CheckVMs: func(ctx context.Context, req readiness.Request) readiness.Report {
+					return checkReadiness(ctx, *p, req, true)
+				},
 				ProbeTarget: func(ctx context.Context, t readiness.Target) *readiness.Problem { return readiness.Probe(ctx, n, t) },
 				Examine:     func(ctx context.Context) (cluster.Examination, error) { return examineHost(ctx, *p, true) },
 			}

@@ -309,7 +309,7 @@ func New(o Options, config string) *Daemon {
 		cancels: map[*local.Task]context.CancelCauseFunc{}, watchers: map[chan struct{}]bool{}, migrations: map[string]cluster.Migration{},
 	}
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
-	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
+	d.voting = voting{link: l, quorum: o.Quorum, witness: o.Witness, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
 	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner, witness: o.Witness, endClaim: o.EndClaim}
 	if o.Logins != nil {
 		o.Logins.Share = func(ctx context.Context, login fence.Login) {
@@ -324,8 +324,9 @@ func New(o Options, config string) *Daemon {
 	d.consoles = consoles{link: l, openDisplay: o.OpenDisplay, dialPeer: o.DialPeer, watchStatus: d.Watch}
 	d.releaser = releaser{link: l, persister: o.Persister, daemon: d, turn: make(chan struct{}, 1)}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
-	d.healthChecks = healthChecks{link: l, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
-		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Links: o.Links, Log: o.Log})}
+	d.healthChecks = healthChecks{link: l, keeper: d.executor.keeper, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
+		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Links: o.Links,
+		Resized: d.healthChecks.resized, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Blocks: o.Blocks, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)

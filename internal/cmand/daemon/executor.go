@@ -403,7 +403,7 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 	case svc.VM == nil && x.Services == nil:
 		return errNoAgents(svc.FullName())
 	case svc.VM == nil:
-		return x.Services.Start(cluster.WithOrders(ctx, cluster.Orders{Devices: a.Devices}), t.Text, svc.FullName())
+		return x.Services.Start(cluster.WithOrders(ctx, cluster.Orders{Devices: a.Devices, Sizes: a.Sizes}), t.Text, svc.FullName())
 	}
 	if err := x.gate(ctx, a.Service); err != nil {
 		return err

@@ -172,8 +172,11 @@ func (f *fenceCommands) quorate(ctx context.Context) (is bool) {
 // acknowledge multicasts a local user's confirmation that a node is off. `by` names the user, and `how` is
 // appended to the user's name in the history.
 func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) error {
-	_, node, err := f.node(ctx, name)
+	c, node, err := f.node(ctx, name)
 	if err != nil {
+		return err
+	}
+	if err := f.checkOff(ctx, c, node); err != nil {
 		return err
 	}
 	if f.endClaim != nil && !f.quorate(ctx) && f.endClaim(ctx, node.ID) {

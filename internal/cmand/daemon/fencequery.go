@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 )
 
 // fenceProblem returns why no method of a node passed a status query, or "" if a method passed or the node
@@ -64,6 +65,21 @@ func fenceFault(c *conf.Config, n conf.Node, runs []wire.FenceRun) string {
 	return ""
 }
 
+// saysOff returns the wiring of the methods whose devices all report that a running node is off. Their power-off would
+// succeed without effect. As in fenceFault, an alternative that works excuses a method.
+func saysOff(c *conf.Config, n conf.Node, runs []wire.FenceRun) (wirings []string) {
+	runs = slices.DeleteFunc(slices.Clone(runs), func(r wire.FenceRun) bool { return r.Node != n.Name })
+	for _, method := range wiring.PowerMethods(c, n) {
+		own := slices.DeleteFunc(slices.Clone(runs), func(r wire.FenceRun) bool { return r.Method != method.Index })
+		mayWork := func(r wire.FenceRun) bool { return r.Agent == own[0].Agent && r.Result == "status on" }
+		mayBeOn := func(r wire.FenceRun) bool { return r.Result != "status off" }
+		if len(own) > 0 && !slices.ContainsFunc(own, mayBeOn) && !slices.ContainsFunc(runs, mayWork) {
+			wirings = append(wirings, method.Wiring)
+		}
+	}
+	return wirings
+}
+
 // shareFenceResults multicasts the status of the fence devices of the given nodes. With onlyNews, it
 // omits unchanged results.
 func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, nodes []conf.Node, runs []wire.FenceRun, onlyNews bool) {
@@ -75,7 +91,7 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 		if m == nil {
 			return nil
 		}
-		problems, faults := map[cluster.NodeID]string{}, map[cluster.NodeID]string{}
+		problems, faults, off := map[cluster.NodeID]string{}, map[cluster.NodeID]string{}, map[cluster.NodeID][]string{}
 		for _, n := range nodes {
 			known := m.Nodes[n.ID]
 			problem := fenceProblem(c, n, runs, known != nil && known.Watchdog != 0)
@@ -90,11 +106,17 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 			if fault != "" {
 				faults[n.ID] = fault
 			}
+			if wirings := saysOff(c, n, runs); len(wirings) > 0 && fault != "" {
+				off[n.ID] = wirings
+			}
+			if !slices.Equal(m.SaysOff(n.ID), off[n.ID]) {
+				problems[n.ID] = problem
+			}
 		}
 		if len(problems) == 0 {
 			return nil
 		}
-		return f.core.Multicast(time.Now(), rgmanager.FenceChecked{Node: f.self, Problems: problems, Faults: faults})
+		return f.core.Multicast(time.Now(), rgmanager.FenceChecked{Node: f.self, Problems: problems, Faults: faults, SaysOff: off})
 	})
 }
 

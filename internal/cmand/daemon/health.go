@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
 )
 
 const (
@@ -28,6 +29,8 @@ type healthChecks struct {
 	diskRivals func(ctx context.Context, c *conf.Config, service string) []string
 	// checkRecord is Executor.checkRecord.
 	checkRecord func(ctx context.Context, c *conf.Config, svc *conf.Service, here bool) error
+	// keeper is Executor.keeper.
+	keeper func(*conf.Config) vmrecord.Keeper
 	// replacements is Daemon.replacements.
 	replacements func(ctx context.Context, service string) []rgmanager.Replacement
 	// doubtRoutes schedules a test of the migration paths.
@@ -35,6 +38,8 @@ type healthChecks struct {
 	// awaitsHook holds true for each VM that lacked a disk at the last check of its migration's target, which a
 	// libvirt hook there may supply.
 	awaitsHook sync.Map
+	// rescanned holds the size for which each device was rescanned last, by path.
+	rescanned sync.Map
 }
 
 // checkQuestion asks a member to check now whether it could run some VMs. The member multicasts its updated

@@ -49,10 +49,10 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		ctx = fence.Periodic(ctx) // a rejected password is not sent again
 	}
 	if ev.Finding == rgmanager.FindingNone && a.Power {
-		power := askPower(ctx, x.Inquirer, c, a.About, patience)
+		power := askPower(ctx, x.Inquirer, c, a.About, a.Miswired, patience)
 		ev.DeviceAnswers = power.answers && a.Device
 		if a.Outside {
-			ev.DeviceAnswers, ev.Method = power.answers || power.unknowable, power.method
+			ev.DeviceAnswers = power.answers || power.unknowable
 		}
 		if power.off {
 			ev.Finding = rgmanager.FindingOff
@@ -68,18 +68,18 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 
 // PoweredOff reports whether all devices of any of a node's fence methods report that it is off.
 func PoweredOff(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID) bool {
-	return askPower(ctx, q, c, id, powerTime).off
+	return askPower(ctx, q, c, id, nil, powerTime).off
 }
 
 // powerState is what the devices of one fence method say, or those of all.
 type powerState struct {
 	off, answers bool
 	unknowable   bool // no agent can report a status
-	method       int  // the first one that says off, or else the first whose devices are not silent
 }
 
-// askPower asks all fence methods of a node at once, so that a dead device does not delay the others.
-func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID, patience time.Duration) powerState {
+// askPower asks all fence methods of a node at once, so that a dead device does not delay the others. A miswired
+// method counts as silent.
+func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID, miswired []int, patience time.Duration) powerState {
 	node := c.NodeByID(id)
 	if node == nil || slices.Contains(c.FencedOnlyByWatchdog(), node.Name) { // there is no device that could answer
 		return powerState{}
@@ -89,6 +89,9 @@ func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID
 	states := make([]powerState, len(node.Fence))
 	var asking sync.WaitGroup
 	for method := range states {
+		if slices.Contains(miswired, method) {
+			continue
+		}
 		asking.Go(func() {
 			states[method] = stateOf(q.Status(ctx, c, id, method))
 			if states[method].off {
@@ -99,13 +102,10 @@ func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID
 		})
 	}
 	asking.Wait()
-	if i := slices.IndexFunc(states, func(s powerState) bool { return s.off }); i >= 0 {
-		return powerState{off: true, answers: true, method: i}
-	}
 	return powerState{
+		off:        slices.ContainsFunc(states, func(s powerState) bool { return s.off }),
 		answers:    slices.ContainsFunc(states, func(s powerState) bool { return s.answers }),
 		unknowable: !slices.ContainsFunc(states, func(s powerState) bool { return !s.unknowable }),
-		method:     max(0, slices.IndexFunc(states, func(s powerState) bool { return s.answers || s.unknowable })),
 	}
 }
 

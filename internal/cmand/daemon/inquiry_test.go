@@ -43,10 +43,10 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 		want    rgmanager.Inquired
 		took    time.Duration
 	}{
-		{"a pulled cord", slowDevices{dead, noStatus}, false, rgmanager.Inquired{Method: 1}, 20 * time.Second},
-		{"a PDU behind a dead BMC", slowDevices{dead, on, noStatus}, false, rgmanager.Inquired{DeviceAnswers: true, Method: 1}, 6 * time.Second},
+		{"a pulled cord", slowDevices{dead, noStatus}, false, rgmanager.Inquired{}, 20 * time.Second},
+		{"a PDU behind a dead BMC", slowDevices{dead, on, noStatus}, false, rgmanager.Inquired{DeviceAnswers: true}, 6 * time.Second},
 		{"a slow BMC beside a PDU", slowDevices{off, on}, false, rgmanager.Inquired{DeviceAnswers: true, Finding: rgmanager.FindingOff}, 3 * time.Second},
-		{"off does not wait", slowDevices{dead, off}, false, rgmanager.Inquired{DeviceAnswers: true, Finding: rgmanager.FindingOff, Method: 1}, 3 * time.Second},
+		{"off does not wait", slowDevices{dead, off}, false, rgmanager.Inquired{DeviceAnswers: true, Finding: rgmanager.FindingOff}, 3 * time.Second},
 		{"kdump keeps its turn", slowDevices{noStatus, on}, false, rgmanager.Inquired{DeviceAnswers: true}, time.Second},
 		{"no agent has a status", slowDevices{noStatus}, false, rgmanager.Inquired{DeviceAnswers: true}, 0},
 		{"a rejected password", slowDevices{rejects}, false, rgmanager.Inquired{DeviceAnswers: true}, 0},
@@ -63,6 +63,17 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAMiswiredMethodIsNotAsked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := Executor{Inquirer: slowDevices{{cluster.DeviceState{On: true}, time.Second}, {}}}
+		config := &conf.Config{Nodes: []conf.Node{{ID: 2, Fence: make([]conf.FenceMethod, 2)}}}
+		got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true, Miswired: []int{1}}, config)
+		if want := (rgmanager.Inquired{About: 2, DeviceAnswers: true}); got != want {
+			t.Errorf("%#v; want %#v", got, want)
+		}
+	})
 }
 
 // Otherwise the status would claim that a fence device reports the node on.

@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // Move is a move of a running VM that is about to begin.
@@ -62,8 +63,12 @@ func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live s
 // CheckNow implements [Health].
 func (h *healthChecks) CheckNow(ctx context.Context, service string, nodes cluster.NodeIDs, live string) map[cluster.NodeID]cluster.NodeHealth {
 	questions := map[cluster.NodeID]health.Question{}
+	var storage vmrecord.StorageMap
+	if c, err := h.ActiveConfig(ctx); live != "" && err == nil && c.Service(service) != nil {
+		storage = h.keeper(c).RunningStorage(ctx, *c.Service(service))
+	}
 	for _, id := range nodes {
-		questions[id] = health.Question{Services: []string{service}, Live: live}
+		questions[id] = health.Question{Services: []string{service}, Live: live, LiveStorage: storage}
 	}
 	answers := h.askChecks(ctx, checkTime, questions)
 	reports := map[cluster.NodeID]cluster.NodeHealth{}

@@ -28,6 +28,7 @@ type Quorum interface {
 type voting struct {
 	*link
 	quorum   Quorum                        // nil if corosync's votes are not available
+	witness  Witness                       // may be nil
 	counting chan struct{}                 // semaphore for querying corosync's votes
 	leaving  map[cluster.NodeID]*departing // members that announced that they leave permanently; owned by the event loop
 }
@@ -111,6 +112,9 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 	if n < 1 {
 		return errInvalid
 	}
+	if err := q.checkPeerOff(ctx, n == 1); err != nil {
+		return err
+	}
 	by := server.Caller(ctx)
 	var votes int
 	if !q.query(ctx, func() { by, votes = q.userAtNode(by), q.votesAfterWait() }) {
@@ -169,6 +173,9 @@ func (q *voting) SetVotes(ctx context.Context, name string, votes int) error {
 		return err
 	case votes < 0 || votes > maxVotes:
 		return errInvalid
+	}
+	if err := q.checkPeerOff(ctx, votes > 1); err != nil {
+		return err
 	}
 	if t, ok := q.tally(ctx); ok && !t.TwoNode {
 		if was, here := t.Nodes[node.ID]; here && dissolves(t.Expected, t.Total-was+votes) {

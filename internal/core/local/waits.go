@@ -31,7 +31,8 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 	for i, f := range st.Fencing {
 		if v := c.victims[f.Node]; v.wait.Cause != "" && proceeds {
 			why := v.wait.Cause.Explain()
-			if v.wait.Cause == fencewait.Unanswered && slices.Contains(c.Conf().FencedOnlyByWatchdog(), c.Conf().NodeName(f.Node)) {
+			noDevice := slices.Contains(c.Conf().FencedOnlyByWatchdog(), c.Conf().NodeName(f.Node))
+			if v.wait.Cause == fencewait.Unanswered && noDevice {
 				why = "it does not answer, and only its watchdog can fence it"
 			}
 			if at := v.waitAt.Add(v.wait.Grace); v.wait.Grace > 0 && at.Before(v.deadline()) {
@@ -41,7 +42,9 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 				why += "; the cluster waits at most until " + clockTime(v.deadline())
 			}
 			remedy := "if the node is off, fence_ack_manual %s ends the wait"
-			if v.wait.Cause == fencewait.Alive {
+			if v.wait.Cause == fencewait.Alive && noDevice {
+				remedy = "repair the cluster network within outage_timeout, or switch the node off and then run fence_ack_manual %s"
+			} else if v.wait.Cause == fencewait.Alive {
 				remedy = "repair the cluster network within outage_timeout, or run fence_node %s"
 			}
 			st.Fencing[i].Waiting = why + "; " + fmt.Sprintf(remedy, c.Conf().NodeName(f.Node))

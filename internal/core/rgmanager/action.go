@@ -48,8 +48,9 @@ type (
 		Enables bool `json:",omitempty"`
 		// MayEject lets a VM start with an empty drive in the place of a deleted CD image.
 		MayEject bool `json:",omitempty"`
-		// Devices is cluster.Orders.Devices for a <service>.
+		// Devices and Sizes are those fields of cluster.Orders, for a <service>.
 		Devices map[string]string `json:",omitempty"`
+		Sizes   map[string]int64  `json:",omitempty"`
 		Quiet   bool              // part of an endless retry, so the daemon does not log it
 	}
 

@@ -15,6 +15,8 @@ type FenceChecked struct {
 	Problems map[cluster.NodeID]string
 	// Faults describes a faulty device of each node in Problems that has one, even if another method has passed.
 	Faults map[cluster.NodeID]string `json:",omitempty"`
+	// SaysOff has the methods of those nodes that report them as off, by wiring.Method.Wiring.
+	SaysOff map[cluster.NodeID][]string `json:",omitempty" since:"16"`
 }
 
 func (FenceChecked) kind() string { return "fence-check" }
@@ -48,6 +50,10 @@ func (m *Manager) fenceChecked(ev FenceChecked) {
 		if victim != ev.Node { // the other member's success may precede a change of the device
 			n.FenceCheck.Fault = ev.Faults[victim]
 		}
+		// No message is delivered between the end of a node and its leaving the membership, so a member was running.
+		if n.isMember() && m.protocol >= featureMethodOrder {
+			n.SaysOff = ev.SaysOff[victim]
+		}
 	}
 }
 
@@ -63,3 +69,6 @@ func (m *Manager) FenceProblem(id cluster.NodeID) (problem string, checked bool)
 func (m *Manager) FenceFault(id cluster.NodeID) string {
 	return cmp.Or(m.node(id).FenceCheck, &fenceCheck{}).Fault
 }
+
+// SaysOff returns the value of FenceChecked.SaysOff that is in effect for a node.
+func (m *Manager) SaysOff(id cluster.NodeID) []string { return m.node(id).SaysOff }

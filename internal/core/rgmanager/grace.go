@@ -19,7 +19,7 @@ func (m *Manager) asker(id cluster.NodeID) cluster.NodeID {
 }
 
 func (m *Manager) askOutside(id cluster.NodeID) {
-	m.do(Inquire{Op: m.node(id).Victim.Inquiry, On: m.asker(id), About: id, Power: true, Device: true, Outside: true})
+	m.do(Inquire{Op: m.node(id).Victim.Inquiry, On: m.asker(id), About: id, Power: true, Device: true, Outside: true, Miswired: m.miswiredMethods(id)})
 }
 
 // watchPower begins to ask a victim's fence devices while fence_watchdog waits.
@@ -37,13 +37,16 @@ func (m *Manager) askPower(id cluster.NodeID) {
 	}
 }
 
-// answeredOutside handles the answer to askOutside. The member and the method that have reached a device begin the
-// next round. If none was reached, the next member asks.
+// answeredOutside handles the answer to askOutside. The member that has reached a device begins the
+// next round, with the first method. If none was reached, the next member asks.
 func (m *Manager) answeredOutside(ev Inquired) {
 	id, v := ev.About, &m.node(ev.About).Victim
 	if ev.Finding == FindingBlocks {
 		m.hurry(id)
 		return
+	}
+	if m.protocol >= featureMethodOrder {
+		ev.Method = 0
 	}
 	asker, before := m.asker(id), m.FenceWait(id).Cause
 	if !ev.DeviceAnswers {

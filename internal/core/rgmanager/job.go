@@ -246,7 +246,7 @@ func (m *Manager) startNow(s *service) {
 	s.suspect(j.Node)
 	j.Phase = starting // the job keeps the start slot that it took in the phase finding
 	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry,
-		Enables: m.askedFor(s, enable, enableByDomain), Devices: s.Trials.Devices, MayEject: m.mayEject(s, j)})
+		Enables: m.askedFor(s, enable, enableByDomain), Devices: s.Trials.Devices, Sizes: s.Trials.Sizes, MayEject: m.mayEject(s, j)})
 }
 
 // stopOn stops the service on node id as soon as a stop slot is free. Meanwhile the service is in state

@@ -259,7 +259,7 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 				m.interrupt(s, reason.New(whyRestartedAnd, m.unmet(s)))
 				return
 			case m.ready().Has(j.Node): // the node resumes the start
-				m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Devices: s.Trials.Devices})
+				m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Devices: s.Trials.Devices, Sizes: s.Trials.Sizes})
 				return
 			}
 		}

@@ -10,7 +10,9 @@ const (
 
 // The features of protocol 16.
 const (
-	featureSettles = 16 // a VM whose migration has an unknown result is searched for until it is found, and never failed
+	featureSettles     = 16 // a VM whose migration has an unknown result is searched for until it is found, and never failed
+	featureMethodOrder = 16 // a round begins with the first fence method, and skips one that calls its running node off
+	featureSizes       = 16 // a <service> starts only where its devices have their full size
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -20,5 +22,21 @@ func (m *Manager) speak(protocol int) {
 	}
 	if protocol != 0 {
 		m.protocol = protocol
+	}
+	if m.protocol < NewestProtocol {
+		m.dropProtocol16()
+	}
+}
+
+// ComparesSizes reports whether all members support featureSizes.
+func (m *Manager) ComparesSizes() bool { return m.protocol >= featureSizes }
+
+// dropProtocol16 clears the state that protocol 15 cannot represent.
+func (m *Manager) dropProtocol16() {
+	for _, s := range m.Services {
+		s.Trials.Sizes = nil
+	}
+	for _, n := range m.allNodes {
+		n.Health.NodeHealth, n.SaysOff = n.Health.Protocol15(), nil
 	}
 }

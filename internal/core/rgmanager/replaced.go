@@ -22,7 +22,6 @@ type DevicesReplaced struct {
 	Devices []Replacement
 }
 
-// Since returns the protocol version that the event needs.
 func (DevicesReplaced) kind() string { return "devices replaced" }
 
 func (e DevicesReplaced) String() string {
@@ -54,6 +53,7 @@ func (m *Manager) devicesReplaced(ev DevicesReplaced) {
 		case s.Trials.Devices[d.Path] == d.Old:
 			s.Trials.Devices = maps.Clone(s.Trials.Devices)
 			s.Trials.Devices[d.Path] = d.New
+			s.Trials.Sizes = nil
 		default:
 			continue // another request has been faster
 		}

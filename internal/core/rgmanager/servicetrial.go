@@ -24,6 +24,8 @@ type trials struct {
 	Accounts string         `json:",omitempty"`
 	// Devices has the identities of the devices that hold the data, by path.
 	Devices map[string]string `json:",omitempty"`
+	// Sizes has the sizes that RanOn has reported for the devices, by path.
+	Sizes map[string]int64 `json:",omitempty" since:"16"`
 	// StopUnreliable keeps fault_fencing from fencing one node after another for an agent whose stop always fails.
 	// It lasts until a stop succeeds.
 	StopUnreliable bool `json:",omitempty"`
@@ -50,6 +52,7 @@ func (m *Manager) noteStart(s *service, id cluster.NodeID, failure string) {
 	}
 	t.Proven, t.RanOn, t.Accounts = t.Proven.With(id), id, m.factsOn(s, id).Accounts
 	m.learnDevices(s, id)
+	m.learnSizes(s, id)
 }
 
 // reviseTrials applies a node's new health report. A failed start no longer counts once a known cause has ended.
@@ -62,10 +65,14 @@ func (m *Manager) reviseTrials(id cluster.NodeID, before *health) {
 		if s.startedOn(id) {
 			m.learnDevices(s, id)
 		}
+		if s.Trials.RanOn == id {
+			m.learnSizes(s, id)
+		}
 		renamed := slices.ContainsFunc(before.Services[s.name].Disks, func(d cluster.ServiceDevice) bool {
 			return cluster.DifferentDevices(d.ID, m.factsOn(s, id).Device(d.Path))
 		})
-		repaired := m.node(id).Health.fitness(s) < before.fitness(s) || earlier != "" && earlier != accounts || renamed
+		rescanned := m.smallerDevice(s, before.Services[s.name]) != "" && m.smallerDevice(s, m.factsOn(s, id)) == ""
+		repaired := m.node(id).Health.fitness(s) < before.fitness(s) || earlier != "" && earlier != accounts || renamed || rescanned
 		if repaired && s.Trials.Failures[id] != "" {
 			s.Trials.Failures = maps.Clone(s.Trials.Failures)
 			if delete(s.Trials.Failures, id); len(s.Trials.Failures) == 0 {
@@ -81,7 +88,7 @@ func (m *Manager) factsOn(s *service, id cluster.NodeID) cluster.ServiceFacts {
 
 // mismatch returns why a node could not continue with the service's data, or "".
 func (m *Manager) mismatch(s *service, id cluster.NodeID) string {
-	return cmp.Or(m.otherDevice(s, id), m.otherAccounts(s, id))
+	return cmp.Or(m.otherDevice(s, id), m.smallerDevice(s, m.factsOn(s, id)), m.otherAccounts(s, id))
 }
 
 // otherAccounts returns why a node's database server could not read the service's data, or "".

@@ -177,6 +177,8 @@ type node struct {
 	Health health `json:",omitzero"`
 	// FenceCheck is nil until a member has queried the node's fence devices.
 	FenceCheck *fenceCheck `json:",omitempty"`
+	// SaysOff is from the latest FenceChecked while the node was a member.
+	SaysOff []string `json:",omitempty" since:"16"`
 	// Audit is nil until the node has reported one.
 	Audit *cluster.Audit `json:",omitempty"`
 	// Failed is set from a failure of the node until its failback_delay has expired.

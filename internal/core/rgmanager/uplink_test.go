@@ -7,10 +7,13 @@ import (
 )
 
 // threeMembers returns a cluster whose nodes have reported. vm:a may run anywhere, and vm:pinned on nodes 1 and 3.
-func threeMembers(t *testing.T, protocol int) *Manager {
+func threeMembers(t *testing.T, protocol int) *Manager { return members(t, protocol, "") }
+
+// members is threeMembers with further services.
+func members(t *testing.T, protocol int, services string) *Manager {
 	m, err := New(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/>
 <clusternode name="n3" nodeid="3"/></clusternodes><rm><failoverdomains><failoverdomain name="d" restricted="1"><failoverdomainnode name="n1"/>
-<failoverdomainnode name="n3"/></failoverdomain></failoverdomains><vm name="a" autostart="0"/><vm name="pinned" autostart="0" domain="d"/></rm></cluster>`)
+<failoverdomainnode name="n3"/></failoverdomain></failoverdomains><vm name="a" autostart="0"/><vm name="pinned" autostart="0" domain="d"/>` + services + `</rm></cluster>`)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,6 +25,7 @@ type vm struct {
 	svc         conf.Service
 	problems    readiness.Problems // only the problems whose severity is reported to other nodes
 	uses        []readiness.Target
+	devices     []string // see readiness.Report.Devices
 	facts       *cluster.ServiceFacts
 	passthrough bool   // the guest sees the host's CPU
 	retry       bool   // check again later: the VM has a problem, or one of its requirements was not checked
@@ -192,6 +193,9 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 			default:
 				v.check, v.suspected = number, false
 				v.take(found, report.Uses[svc.FullName()])
+				if !v.unfinished {
+					v.devices = report.Devices[svc.FullName()]
+				}
 				v.passthrough = report.Passthrough[svc.FullName()] || v.passthrough && v.unfinished
 				if facts, checked := report.Services[svc.FullName()]; checked {
 					v.facts, v.retry = &facts, true // no event announces a change of its scripts or accounts

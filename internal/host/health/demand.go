@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -85,10 +86,11 @@ func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found
 
 // Question asks a node to check now whether it can run VMs, on behalf of a dry run, a migration or cmand doctor.
 type Question struct {
-	Services  []string            `json:",omitempty"` // empty means all VMs
-	MigrateTo map[string][]string `json:",omitempty"` // possible migration targets, by service
-	Live      string              `json:",omitempty"` // XML of a running VM, checked instead of its definition
-	Guests    []readiness.Guest   `json:",omitempty"` // hardware of running VMs; if set, nothing else is checked
+	Services    []string            `json:",omitempty"` // empty means all VMs
+	MigrateTo   map[string][]string `json:",omitempty"` // possible migration targets, by service
+	Live        string              `json:",omitempty"` // XML of a running VM, checked instead of its definition
+	LiveStorage vmrecord.StorageMap `json:",omitempty"` // see readiness.Request
+	Guests      []readiness.Guest   `json:",omitempty"` // hardware of running VMs; if set, nothing else is checked
 }
 
 // CheckNow probes what the VMs in q require of the host, checks their definitions, and reports this node's
@@ -129,7 +131,8 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	m.probeNow(ctx, others, func(found *readiness.Problem) bool { return severityOf(found) != cluster.Hung })
 	wg.Wait()
 	vms := m.selectVMs(func(v *vm) bool { return asked(v.svc.FullName()) })
-	report, err := m.check(ctx, readiness.Request{VMs: vms, MigrateTo: q.MigrateTo, Memory: readiness.DirectPaths(vms), Live: q.Live, Timeout: time.Until(deadline)}, false)
+	report, err := m.check(ctx, readiness.Request{VMs: vms, MigrateTo: q.MigrateTo, Memory: readiness.DirectPaths(vms), Live: q.Live, LiveStorage: q.LiveStorage,
+		Timeout: time.Until(deadline)}, false)
 	m.probeNow(ctx, m.unmetAmong(report, slices.Concat(storage, others)), func(found *readiness.Problem) bool { return found == nil })
 	m.submit(ctx)
 	if q.Live != "" && m.neverChecked(vms, report, err) {

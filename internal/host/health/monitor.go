@@ -37,6 +37,7 @@ type Options struct {
 	Fencing     Fencing                                            // if nil, fence devices are not queried
 	Multipaths  func(context.Context) ([]storage.Multipath, error) // may be nil
 	Links       func() (netlink.Links, error)                      // may be nil
+	Resized     func(ctx context.Context, service string)          // called when a device of a service has a new size; may be nil
 	Log         *slog.Logger
 }
 
@@ -95,6 +96,9 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 	if m.o.Links != nil {
 		wg.Go(func() { m.watchLinks(ctx) })
+	}
+	if m.o.Resized != nil {
+		wg.Go(func() { m.watchSizes(ctx) })
 	}
 	for sleep(ctx, probeInterval, nil) {
 		m.recheckWhere(m.failsAlone)

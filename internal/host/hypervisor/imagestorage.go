@@ -14,10 +14,16 @@ import (
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/blockdev"
 )
 
 // Locate implements vmrecord.Host.
 func (h *Host) Locate(ctx context.Context, svc conf.Service, image string) (vmrecord.ImageStorage, error) {
+	return h.locate(ctx, svc, image, 0)
+}
+
+// locate is like Locate, but first rescans a device that has less than the given size.
+func (h *Host) locate(ctx context.Context, svc conf.Service, image string, size int64) (vmrecord.ImageStorage, error) {
 	c, err := h.daemonFor(svc)
 	if err != nil {
 		return vmrecord.ImageStorage{}, err
@@ -40,7 +46,16 @@ func (h *Host) Locate(ctx context.Context, svc conf.Service, image string) (vmre
 	if !filepath.IsAbs(path) { // QEMU connects to a server
 		return vmrecord.ImageStorage{Kind: vmrecord.SharedStorage}, nil
 	}
-	return onStorage(ctx, h, "place of "+path, func() (vmrecord.ImageStorage, error) { return storageOf(path) })
+	return onStorage(ctx, h, "place of "+path, func() (vmrecord.ImageStorage, error) {
+		found, err := storageOf(path)
+		if smaller := 0 < found.Size && found.Size < size; !smaller {
+			return found, err
+		}
+		if err := blockdev.Rescan(ctx, path); err != nil {
+			h.note(svc.Name, err.Error())
+		}
+		return storageOf(path)
+	})
 }
 
 // storageOf returns the kind of storage at a path. It blocks while that storage hangs, so that onStorage starts no
@@ -50,8 +65,8 @@ func storageOf(path string) (vmrecord.ImageStorage, error) {
 	return (&storage.Survey{Limit: never}).ImageStorage(context.Background(), path)
 }
 
-// checkNewestData returns an error if a VM would start on an outdated DRBD replica, on another device, or on a local file in the
-// place of a shared or replicated image. It returns those images that are missing, which a libvirt hook may supply.
+// checkNewestData returns an error if a VM would start on an outdated DRBD replica, or on another disk than the one that
+// its record describes. It returns those images that are missing, which a libvirt hook may supply.
 func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, images []domxml.Disk, from source) (missing []string, _ error) {
 	recorded, names := from.record.Storage, slices.Collect(maps.Keys(from.devices)) // bypassPools has renamed these
 	for _, d := range images {
@@ -61,7 +76,7 @@ func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, i
 		if !recorded.Guarded(image) {
 			continue
 		}
-		found, err := h.Locate(ctx, svc, image)
+		found, err := h.locate(ctx, svc, image, recorded[image].Size)
 		if err != nil {
 			return nil, fmt.Errorf("cannot determine which storage holds disk %s: %w", image, err)
 		}
@@ -79,7 +94,7 @@ func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, i
 // the given images. `runs` is false if the VM is known to be off again.
 func (h *Host) checkSupplied(ctx context.Context, c *conn, svc conf.Service, images []string, recorded vmrecord.StorageMap) (runs bool, _ error) {
 	for _, image := range images {
-		found, _ := h.Locate(ctx, svc, image) // storage that does not respond is no reason to destroy a VM
+		found, _ := h.locate(ctx, svc, image, recorded[image].Size) // storage that does not respond is no reason to destroy a VM
 		if err := recorded.Check(image, found); err != nil {
 			ran, failure := h.destroy(ctx, c, svc.Name, h.limits.destroy)
 			if ran && failure == nil && h.poweredOff != nil {

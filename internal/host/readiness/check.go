@@ -35,7 +35,7 @@ func Check(ctx context.Context, n Node, req Request) Report {
 	hooks := n.hooks()
 	r := &round{Node: n, req: req, slots: make(chan struct{}, workers),
 		survey: &storage.Survey{Root: n.Root, Hung: req.Hung, Limit: min(accessLimit, req.Timeout/3)},
-		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Hooks: len(hooks) > 0,
+		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Devices: map[string][]string{}, Hooks: len(hooks) > 0,
 			CPU: HostCPU(n.Root), Passthrough: map[string]bool{}, Services: map[string]cluster.ServiceFacts{}}}
 	if req.Live != "" {
 		r.Definition = func(conf.Service) (string, error) { return req.Live, nil }
@@ -71,6 +71,7 @@ type round struct {
 type result struct {
 	problems    Problems
 	uses        []Target
+	blockPaths  []string
 	passthrough bool
 	guest       *Guest // set for a running VM that may migrate
 	facts       *cluster.ServiceFacts
@@ -133,6 +134,9 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 	defer c.mu.Unlock()
 	if c.passthrough {
 		c.report.Passthrough[c.svc.FullName()] = true
+	}
+	if len(c.blockPaths) > 0 {
+		c.report.Devices[c.svc.FullName()] = slices.Clone(c.blockPaths)
 	}
 	if c.facts != nil {
 		c.report.Services[c.svc.FullName()] = *c.facts

@@ -59,6 +59,8 @@ type Request struct {
 	// Live is the XML of a running VM, which must be the only entry in the field VMs. If set, it is checked
 	// instead of the definition for the next start.
 	Live string
+	// LiveStorage is the storage of that VM as its node sees it now. If set, it replaces the one in the VM's record.
+	LiveStorage vmrecord.StorageMap `json:",omitempty"`
 	// Guests describes the VMs as they run on other nodes. If set, nothing else is checked.
 	Guests []Guest `json:",omitempty"`
 	// Pinned names the services that only one node may run. Their disks need not be shared.
@@ -85,9 +87,11 @@ type Report struct {
 	Problems map[string]Problems `json:",omitempty"` // keyed by service name; ready VMs are left out
 	// Uses holds the objects that each VM depends on, such as mounts and bridges, keyed by service name.
 	// They are to be probed continuously.
-	Uses  map[string][]Target `json:",omitempty"`
-	Hooks bool                `json:",omitempty"` // libvirt has QEMU hook scripts
-	CPU   string              `json:",omitempty"` // see HostCPU
+	Uses map[string][]Target `json:",omitempty"`
+	// Devices holds the paths in /dev that each service uses. Their sizes are to be watched.
+	Devices map[string][]string `json:",omitempty"`
+	Hooks   bool                `json:",omitempty"` // libvirt has QEMU hook scripts
+	CPU     string              `json:",omitempty"` // see HostCPU
 	// Wired lists the node's links that have an uplink, and Portless those that certainly have none.
 	Wired    []string `json:",omitempty"`
 	Portless []string `json:",omitempty"`
@@ -106,6 +110,8 @@ type Node struct {
 	Definition func(svc conf.Service) (string, error)
 	// ImageStorage returns the storage on which the VM last used its images. It is nil if there are no VM records.
 	ImageStorage func(svc conf.Service) vmrecord.StorageMap
+	// Rescans lets the check rescan a device that the VM has at a larger size.
+	Rescans bool
 	// Links lists the network interfaces. If it is nil, the kernel is asked.
 	Links func() (netlink.Links, error)
 	// Libvirt returns the libvirtd that the VM belongs to.

@@ -37,7 +37,8 @@ func (c *vmCheck) service(ctx context.Context) {
 	}
 	for i, d := range r.Disks {
 		l := locate(d.Path)
-		r.Disks[i].ID, r.Disks[i].Local = string(l.Device), l.Local != ""
+		r.Disks[i].ID, r.Disks[i].Local, r.Disks[i].Size = string(l.Device), l.Local != "", l.ImageStorage().Size
+		c.watchSize(d.Path)
 	}
 	for _, path := range r.Devices {
 		l := locate(path)

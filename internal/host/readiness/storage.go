@@ -132,7 +132,8 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 		}
 	}
 	n := need(r.kind, cmp.Or(d.Path(), d.Source.Protocol))
-	if c.isOldCopy(name, d, l) {
+	c.watchSize(d.Path())
+	if c.isOldCopy(ctx, name, d, l) {
 		return l
 	}
 	if l.Unmounted != "" && r.missing != "" {
@@ -162,25 +163,48 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 	return l
 }
 
-// isOldCopy reports whether an image is a local file or another device in the place of the shared one that the VM last used, and
-// if so records that as a problem.
-func (c *vmCheck) isOldCopy(name string, d domxml.Disk, l storage.Location) bool {
-	if mayDiffer := l.ImageStorage().Kind == vmrecord.LocalStorage || l.Device != ""; !mayDiffer {
+// isOldCopy reports whether an image is not the one that the VM last used, and if so records that as a problem. It first
+// rescans a device that is too small, because a forgotten rescan must not prevent a failover.
+func (c *vmCheck) isOldCopy(ctx context.Context, name string, d domxml.Disk, l storage.Location) bool {
+	if mayDiffer := l.ImageStorage().Kind == vmrecord.LocalStorage || l.Device != "" || l.Size != 0 || l.Share.Source != ""; !mayDiffer {
 		return false
 	}
 	err := c.recordedStorage().Check(name, l.ImageStorage())
-	if err != nil {
-		remedy := "findmnt -T " + quote(d.Path()) + " # mount the storage; if the disk was moved here: " + vmrecord.MovedCommand(quote(c.svc.FullName()))
-		if errors.As(err, new(vmrecord.OtherDevice)) {
-			remedy = "lsblk -s -o +WWN " + quote(d.Path()) + " # " + vmrecord.Remedy(quote(c.svc.FullName()), err)
-		}
-		c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, "%v", err)
+	if errors.As(err, new(vmrecord.SmallerDevice)) && c.Rescans && l.Err == nil {
+		c.onStorage(ctx, func() { l, _ = c.survey.Rescan(ctx, d.Path(), l) }) // the remedy covers an error
+		err = c.recordedStorage().Check(name, l.ImageStorage())
 	}
-	return err != nil
+	if err == nil {
+		return false
+	}
+	service, path := quote(c.svc.FullName()), quote(d.Path())
+	remedy := "findmnt -T " + path + " # mount the storage; if the disk was moved here: " + vmrecord.MovedCommand(service)
+	switch {
+	case errors.As(err, new(vmrecord.OtherDevice)):
+		remedy = "lsblk -s -o +WWN " + path + " # " + vmrecord.Remedy(service, err)
+	case errors.As(err, new(vmrecord.SmallerDevice)):
+		remedy = "lsblk -s -b " + path + " # " + vmrecord.Remedy(service, err)
+	case errors.As(err, new(vmrecord.OtherShare)):
+		remedy = "findmnt -T " + path + " # " + vmrecord.Remedy(service, err)
+	}
+	c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, "%v", err)
+	return true
+}
+
+// watchSize adds a path to Report.Devices if it can name a block device.
+func (c *vmCheck) watchSize(path string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if strings.HasPrefix(path, "/dev/") && !slices.Contains(c.blockPaths, path) {
+		c.blockPaths = append(c.blockPaths, path)
+	}
 }
 
 // recordedStorage returns the storage on which the VM last used its images.
 func (c *vmCheck) recordedStorage() vmrecord.StorageMap {
+	if c.req.LiveStorage != nil {
+		return c.req.LiveStorage
+	}
 	if c.ImageStorage == nil {
 		return nil
 	}

@@ -3,6 +3,7 @@ package resource
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -148,12 +149,22 @@ func hasDriver(name string) bool {
 	return len(drivers) > 0
 }
 
-// checkIdentity refuses to mount another device than the one on which the service has last run.
+// checkIdentity refuses to mount another device than the one on which the service has last run, or only a part of it.
 func (t *task) checkIdentity(number string) error {
 	path := devicePath(t.device())
 	found, wanted := string(blockdev.Numbered("", number).ID()), cluster.OrdersOf(t.ctx).Devices[path]
 	if cluster.DifferentDevices(found, wanted) {
 		return lacking(t.refuse(2, "%s", cluster.OtherDevice(path, found, wanted)))
+	}
+	smaller := func() string {
+		return cluster.SmallerDevice(path, blockdev.Numbered("", number).Size(), cluster.OrdersOf(t.ctx).Sizes[path])
+	}
+	if smaller() == "" {
+		return nil
+	}
+	err := blockdev.Rescan(t.ctx, t.resolveDevice())
+	if text := smaller(); text != "" {
+		return lacking(t.refuse(2, "%v", errors.Join(errors.New(text), err)))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/blockdev"
 )
 
@@ -68,6 +69,10 @@ type Location struct {
 	Unshareable error
 	// Device is the identity of a block device, also of a logical volume that is not active.
 	Device blockdev.ID
+	// Size is that of an active block device, in bytes.
+	Size int64
+	// Share identifies a writable image on a network file system.
+	Share vmrecord.Share
 	// Multipath is the map that the disk bypasses, because it names one of its paths.
 	Multipath string
 }

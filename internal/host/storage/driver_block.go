@@ -29,7 +29,7 @@ func (blockDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locati
 		return Location{}, false
 	}
 	l := Location{Readable: true, Targets: append(targetsOf(device, s.Root), replicasOf(device)...)}
-	l.Device, l.Multipath = device.ID(), device.Multipath()
+	l.Device, l.Size, l.Multipath = device.ID(), device.Size(), device.Multipath()
 	if lvm.Locked(s.Root, device) {
 		l.Targets = locked(l.Targets)
 	}

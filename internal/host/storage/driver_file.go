@@ -53,6 +53,9 @@ func (fileDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locatio
 	if l.Readable && slices.Contains(localFileSystems, file.mount.Type) {
 		l.Local = "the local file system " + file.mount.Point + " (" + file.mount.Type + ")"
 	}
+	if l.Readable && d.Writable() {
+		l.Share = s.shareOf(ctx, file)
+	}
 	return l, true
 }
 

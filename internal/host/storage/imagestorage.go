@@ -19,7 +19,7 @@ func (l Location) ImageStorage() (p vmrecord.ImageStorage) {
 	case l.Local != "":
 		return vmrecord.ImageStorage{Kind: vmrecord.LocalStorage, Device: l.Device}
 	case len(l.Targets) > 0 || l.Device != "":
-		p.Kind = vmrecord.SharedStorage
+		p.Kind, p.Size, p.Share = vmrecord.SharedStorage, l.Size, l.Share
 	}
 	if len(l.Targets) > 0 && l.Targets[0].Need.Kind == cluster.NeedMount {
 		p.Mount = l.Targets[0].Need.Name

@@ -119,6 +119,19 @@ func PortlessProblem(link string, services ...string) Problem {
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
 func IsTree(service string) bool { return strings.HasPrefix(service, "service:") }
 
+// Protocol15 returns the part of the report that release 0.8 knows.
+func (h NodeHealth) Protocol15() NodeHealth {
+	h.Services = maps.Clone(h.Services)
+	for name, facts := range h.Services {
+		facts.Disks = slices.Clone(facts.Disks)
+		for i := range facts.Disks {
+			facts.Disks[i].Size = 0
+		}
+		h.Services[name] = facts
+	}
+	return h
+}
+
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
 func DifferentCPUs(a, b string) bool { return a != b && a != "" && b != "" }
 

@@ -10,6 +10,8 @@ import (
 type Orders struct {
 	// Devices has the identity that each device must have before it is mounted, by path.
 	Devices map[string]string
+	// Sizes has the least size of each device in bytes, by path.
+	Sizes map[string]int64
 	// Requested is set if an administrator has asked for the stop, which then resets no node.
 	Requested bool
 	// EndsUsers is set if the node is reset unless the stop succeeds. The stop may then end the users of a mount.

@@ -1,6 +1,9 @@
 package cluster
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // Requirements is what a <service> needs of one node.
 type Requirements struct {
@@ -48,6 +51,8 @@ type ServiceDevice struct {
 	ReadOnly  bool   `json:",omitempty"`
 	// Local is set if no other node can have this device.
 	Local bool `json:",omitempty"`
+	// Size is that of a shared device in bytes, or 0 if it is unknown.
+	Size int64 `json:",omitempty" since:"16"`
 }
 
 // DifferentDevices reports whether two identities are known to belong to different devices.
@@ -56,6 +61,14 @@ func DifferentDevices(a, b string) bool { return a != b && a != "" && b != "" }
 // OtherDevice describes a name that does not lead to the device with a service's data.
 func OtherDevice(path, found, wanted string) string {
 	return path + " is another device (" + found + ") than the service's (" + wanted + "); use a name in /dev/disk/by-id"
+}
+
+// SmallerDevice describes a device that a node sees at less than the size that a service has used, or returns "".
+func SmallerDevice(path string, found, wanted int64) string {
+	if found == 0 || found >= wanted {
+		return ""
+	}
+	return fmt.Sprintf("%s has only %d of the service's %d bytes; rescan the device", path, found, wanted)
 }
 
 // DeviceUse describes something outside the cluster's control that uses the device of an <fs> on a node.

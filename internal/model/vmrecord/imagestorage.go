@@ -29,6 +29,9 @@ type ImageStorage struct {
 	Mount string `json:",omitempty"` // the mount point of the file system; empty for a device or a network disk
 	// Device is the identity of a block device. Releases before 0.7 do not write it.
 	Device blockdev.ID `json:",omitempty"`
+	// Size is that of a shared block device, in bytes. Releases before 0.9 write neither this field nor Share.
+	Size  int64 `json:",omitempty"`
+	Share Share `json:",omitzero"`
 }
 
 // spansNodes reports whether the storage is known to be shared or replicated.
@@ -81,13 +84,18 @@ func (e OtherDevice) Error() string {
 
 // Remedy returns the advice for an error of StorageMap.Check.
 func Remedy(service string, err error) string {
-	if errors.As(err, new(OtherDevice)) {
+	switch {
+	case errors.As(err, new(OtherDevice)):
 		return "use a name in /dev/disk/by-id, or, only if you have replaced the device, run here: " + MovedCommand(service)
+	case errors.As(err, new(SmallerDevice)):
+		return "rescan the device on this node, or, only if you have shrunk it, run: " + MovedCommand(service)
+	case errors.As(err, new(OtherShare)):
+		return "mount the VM's share and correct /etc/fstab, or, only if this copy is current, run: " + MovedCommand(service)
 	}
 	return "mount the storage, or, only if you have moved the disk there, run: " + MovedCommand(service)
 }
 
-// Check returns an OldCopy or OtherDevice error if an image that was found at a place lacks the VM's latest writes.
+// Check returns an error if an image that was found at a place lacks the VM's latest writes, or a part of its disk.
 func (ps StorageMap) Check(image string, found ImageStorage) error {
 	switch recorded := ps[image]; {
 	case !recorded.spansNodes():
@@ -95,6 +103,8 @@ func (ps StorageMap) Check(image string, found ImageStorage) error {
 		return OtherDevice{image, recorded.Device, found.Device}
 	case found.Kind == LocalStorage:
 		return OldCopy{image, recorded}
+	default:
+		return recorded.checkSameDisk(image, found)
 	}
 	return nil
 }
@@ -130,9 +140,10 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 		if found, err := k.Host.Locate(ctx, svc, d.Source); err != nil {
 			complete = false
 		} else if found.Kind != "" {
-			storage[d.Source] = found
+			storage[d.Source] = found.placeOnly()
 		}
 	}
+	k.followDisks(ctx, svc, local.Disks, storage, local.Running)
 	local.Storage = storage
 	k.learnDevices(ctx, svc, &local.Record)
 	for _, image := range media {
@@ -141,7 +152,7 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 		}
 		// The next refresh repeats a lookup that fails.
 		if found, _ := k.Host.Locate(ctx, svc, image); found.spansNodes() && found.Mount != "" {
-			local.Storage[mediumPrefix+image] = found
+			local.Storage[mediumPrefix+image] = found.placeOnly()
 		}
 	}
 	return complete
@@ -202,7 +213,7 @@ func (k Keeper) learnDevices(ctx context.Context, svc conf.Service, r *Record) {
 		}
 		// The next refresh repeats a lookup that fails.
 		if found, _ := k.Host.Locate(ctx, svc, image); found.Device != "" && storage.Check(image, found) == nil {
-			storage[image] = found
+			storage[image] = found.placeOnly()
 		}
 	}
 	r.Storage = storage

@@ -1,7 +1,6 @@
 package vmrecord
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -34,8 +33,10 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 		c.Storage = maps.Clone(newest.Storage)
 	}
 	for image, place := range c.Storage {
-		place.Device = cmp.Or(forget.Replaced[image], place.Device)
-		c.Storage[image] = place
+		if id := forget.Replaced[image]; id != "" {
+			place.Device, place.Size = id, 0
+			c.Storage[image] = place
+		}
 	}
 	if c.Disks, c.File = nil, (FileState{}); !forget.Disks {
 		c.Disks, c.File = newest.Disks, newest.File

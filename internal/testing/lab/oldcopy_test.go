@@ -18,7 +18,7 @@ func (w writer) unmount(t *testing.T, h *Host) {
 // refusesMoves requires that no request moves a guest from host1 to host2, and that the cause is named.
 func (l *outageLab) refusesMoves(t *testing.T, w writer, cause string) {
 	t.Helper()
-	vm, target := "vm:"+w.name, l.host2.ClusterName()
+	vm, target, boots := "vm:"+w.name, l.host2.ClusterName(), w.checkHistory(t)
 	// The migration comes first, so that no earlier check has found the fault.
 	for _, request := range [][]string{{"-M", vm, "-m", target}, {"-r", vm, "-m", target}, {"-r", vm}} {
 		out := try(t, l.host1, append([]string{"clusvcadm"}, request...)...)
@@ -30,7 +30,9 @@ func (l *outageLab) refusesMoves(t *testing.T, w writer, cause string) {
 	if history := try(t, l.host1, "clustat", "--history", vm).Stdout; strings.Count(history, cause) < 3 {
 		t.Errorf("the history does not name %q for each request:\n%s", cause, history)
 	}
-	w.continues(t, time.Now(), l.host1)
+	if a := w.awaitWrite(t, time.Minute, time.Now(), l.host1); a.boot != boots {
+		t.Errorf("%s has restarted", w.name)
+	}
 }
 
 // TestOldCopy has a host that has not mounted a share, and finds an old image under the mount point.

@@ -1,0 +1,71 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// An administrator's override claims that an absent node is off. The witness of a pair can disprove that.
+
+// slowReads allows for a busy witness, whose read time does not count as the other node's silence.
+const slowReads = 5 * time.Second
+
+// stillWrites reports whether the other node of a pair keeps writing to the witness. It waits until the heartbeat of a
+// node that was just switched off would have ended. An unreadable witness shows no heartbeat.
+func stillWrites(ctx context.Context, w Witness, c *conf.Config) bool {
+	if !c.HasWitness() {
+		return false
+	}
+	end := time.Now().Add(c.QuorumDisk.Timeout + c.QuorumDisk.Interval + slowReads)
+	for pulseOf(ctx, w).Beats {
+		if wait.Sleep(ctx, deviceInterval) != nil || time.Now().After(end) {
+			return true
+		}
+	}
+	return ctx.Err() != nil
+}
+
+func disproved(code wire.Code, node string) error {
+	return &wire.Refusal{Code: code, Message: node + " is running, because it still writes to the witness; repair the cluster network, or switch that node off first"}
+}
+
+// checkOff returns a refusal if the witness shows that a node is not off.
+func (f *fenceCommands) checkOff(ctx context.Context, c *conf.Config, node conf.Node) error {
+	if node.ID == f.self || !stillWrites(ctx, f.witness, c) {
+		return nil
+	}
+	member := false
+	f.query(ctx, func() { member = f.core.View().Members.Has(node.ID) })
+	if member {
+		return &wire.Refusal{Code: wire.NotWaiting, Message: "node " + node.Name + " is not waiting to be fenced"}
+	}
+	return disproved(wire.NotWaiting, node.Name)
+}
+
+// checkPeerOff returns a refusal if a change of the votes would let this node continue without a peer that is running.
+// `alone` is set if the change gives it quorum by its own vote.
+func (q *voting) checkPeerOff(ctx context.Context, alone bool) error {
+	var c *conf.Config
+	var absent cluster.NodeID
+	var quorate bool
+	look := func() {
+		c, absent, quorate = q.conf(), 0, q.core.Manager() != nil && q.core.Manager().Quorate
+		for _, n := range c.Nodes {
+			if n.ID != q.self && !q.core.View().Online.Has(n.ID) {
+				absent = n.ID
+			}
+		}
+	}
+	if !q.query(ctx, look) {
+		return errStopping
+	}
+	if overrides := absent != 0 && (alone || !quorate); overrides && stillWrites(ctx, q.witness, c) {
+		return disproved(wire.Invalid, c.NodeName(absent))
+	}
+	return nil
+}
