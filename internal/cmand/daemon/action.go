@@ -20,9 +20,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.send(ctx, e.Data)
 	case local.Applied:
 		d.hardStops.noteEvent(e.Event)
-		if _, reported := e.Event.(rgmanager.HealthChanged); reported {
-			d.rescanGrown(ctx)
-		}
+		d.rescanGrown(ctx, e.Event)
 		if b, ok := e.Event.(rgmanager.Broken); ok {
 			d.followCheck(ctx, b)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/blockdev"
 )
@@ -21,9 +22,9 @@ func (h *healthChecks) resized(ctx context.Context, service string) {
 
 // rescanGrown rescans the devices that a <service> has at a larger size than this node, once for each size. The
 // readiness check does that for VMs. It runs on the loop.
-func (h *healthChecks) rescanGrown(ctx context.Context) {
+func (h *healthChecks) rescanGrown(ctx context.Context, applied rgmanager.Event) {
 	m := h.core.Manager()
-	if m == nil {
+	if _, reported := applied.(rgmanager.HealthChanged); !reported || m == nil {
 		return
 	}
 	for path, size := range m.GrownDevices(h.self) {
