@@ -223,6 +223,9 @@ func (m *Manager) resolveMigration(s *service) {
 		j.addReason(reason.New(whyLocationUnknown))
 		m.finish(s, cluster.Failure)
 	case j.RunningOn.Has(j.Target):
+		if m.protocol >= featureSettles {
+			j.addReason(reason.New(whyFoundOnTarget))
+		}
 		m.arrived(s)
 	case j.RunningOn.Has(source):
 		m.finish(s, cluster.RunsOnOriginal)

@@ -61,6 +61,7 @@ var (
 	whyMayAlsoRun      = reason.Define("may-also-run", "the VM may also be running on {0}")
 	whyDuplicateOn     = reason.Define("duplicate-on", "the service is active on multiple nodes ({0})")
 	whyUnknownOn       = reason.Define("unknown-on", "cannot determine whether the service is running on {0}")
+	whyFoundOnTarget   = reason.Define("found-on-target", "the VM was then found running on the target")
 	whyNotYetKnownOn   = reason.Define("not-yet-known-on", "the state of the VM on {0} is not known yet")
 	whyLocationUnknown = reason.Define("location-unknown", "cannot determine where the VM is running")
 	whyLostInMigration = reason.Define("lost-in-migration", "after the migration, the VM runs on neither the source nor the target")

@@ -79,12 +79,13 @@ func (p ImageStorage) placeOnly() ImageStorage {
 }
 
 // following returns the recorded storage with the size and the share that the holder has found. A stopped VM thus follows
-// a cold move to another share, but never a return to an older copy.
-func (p ImageStorage) following(found ImageStorage, running bool) ImageStorage {
+// a cold move to another share, but never a return to an older copy. It follows a shrink only if the holder has seen the
+// full size before, because an edit can make a node the holder that has missed the growth.
+func (p ImageStorage) following(found ImageStorage, running, sawFullSize bool) ImageStorage {
 	if found.Kind != SharedStorage || p.Device.Differs(found.Device) || p.Share.isAhead(found.Share) {
 		return p
 	}
-	if found.Size != 0 && (running || p.Size != 0) {
+	if found.Size != 0 && (running || sawFullSize) {
 		p.Size = found.Size
 	}
 	// The time is taken once, so that the record does not change with each write. A stopped VM has not used a new share yet.
@@ -99,6 +100,12 @@ func (p ImageStorage) following(found ImageStorage, running bool) ImageStorage {
 	return p
 }
 
+// sizeSeen says that this node has seen a device at a size.
+type sizeSeen struct {
+	image string
+	size  int64
+}
+
 // lookTime limits Keeper.followDisks. Storage that hangs must not delay a record or a search.
 const lookTime = time.Second
 
@@ -111,7 +118,11 @@ func (k Keeper) followDisks(ctx context.Context, svc conf.Service, disks []Disk,
 	for _, d := range disks {
 		if recorded := storage[d.Source]; recorded.Kind == SharedStorage {
 			seen[d.Source], _ = k.Host.Locate(ctx, svc, d.Source) // after an error, nothing changes
-			storage[d.Source] = recorded.following(seen[d.Source], running)
+			if size := seen[d.Source].Size; size != 0 {
+				k.Store.sizes.Store(sizeSeen{d.Source, size}, true)
+			}
+			_, sawFullSize := k.Store.sizes.Load(sizeSeen{d.Source, recorded.Size})
+			storage[d.Source] = recorded.following(seen[d.Source], running, sawFullSize)
 		}
 	}
 	return seen

@@ -3,6 +3,8 @@ package vmrecord
 import (
 	"errors"
 	"testing"
+
+	"fangnetz/internal/model/conf"
 )
 
 func image(source string, inode uint64, changed int64) ImageStorage {
@@ -58,8 +60,20 @@ func TestRecordFollowsItsHolder(t *testing.T) {
 		"the first run after that":      {image("new:/vm", 2, 0), image("new:/vm", 2, 12), true, image("new:/vm", 2, 12)},
 		"the holder gets the old share": {image("new:/vm", 2, 12), image("old:/vm", 1, 7), false, image("new:/vm", 2, 12)},
 	} {
-		if got := c.recorded.following(c.found, c.running); got != c.want {
+		if got := c.recorded.following(c.found, c.running, c.recorded.Size != 0); got != c.want {
 			t.Errorf("%s: %+v; want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAWitnessedShrinkCounts(t *testing.T) {
+	k, host, _ := newKeeper(t, Record{})
+	storage := StorageMap{"/lun": lun(2)}
+	for _, step := range []struct{ found, want int64 }{{1, 2}, {1, 2}, {2, 2}, {1, 1}} {
+		k.Host = locatingHost{stubHost: host, found: lun(step.found)}
+		k.followDisks(t.Context(), conf.Service{}, []Disk{{Source: "/lun"}}, storage, false)
+		if got := storage["/lun"].Size; got != step.want {
+			t.Fatalf("the holder sees %d bytes, and the record has %d; want %d", step.found, got, step.want)
 		}
 	}
 }

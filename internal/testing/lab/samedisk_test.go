@@ -81,6 +81,11 @@ func TestGrownLUN(t *testing.T) {
 		must(t, p.host1.PowerOff())
 		p.awaitApp(t, p.host2)
 		awaitCheck(t, p.host2, "has only 1048576 of the VM's")
+		// An edit makes host2 the holder of the record.
+		shell(t, p.host2, "clusvcadm -d vm:db && virsh desc db --config edited && clusvcadm --sync vm:db")
+		for range 2 {
+			wantFailure(t, p.host2, "sleep 2; clusvcadm -e vm:db")
+		}
 		if n := len(p.host2.Processes(QEMU("db"))); n != 0 {
 			t.Fatal("the guest runs on a part of its disk")
 		}
