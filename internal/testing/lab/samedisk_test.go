@@ -82,7 +82,7 @@ func TestGrownLUN(t *testing.T) {
 		p.awaitApp(t, p.host2)
 		awaitCheck(t, p.host2, "has only 1048576 of the VM's")
 		// An edit makes host2 the holder of the record.
-		shell(t, p.host2, "clusvcadm -d vm:db && virsh desc db --config edited && clusvcadm --sync vm:db")
+		shell(t, p.host2, "clusvcadm -d vm:db && sed 's,</name>,&<title>edited</title>,' /root/db.xml | virsh define /dev/stdin && clusvcadm --sync vm:db")
 		for range 2 {
 			wantFailure(t, p.host2, "sleep 2; clusvcadm -e vm:db")
 		}
