@@ -44,7 +44,7 @@ var whyMiswired = reason.Define("miswired", "{0}, so it is not used")
 // Miswired returns why a fence method is known not to end its node, or "". The audits of lost nodes count too.
 func (m *Manager) Miswired(id cluster.NodeID, method conf.FenceMethod) string {
 	n := conf.Node{Name: m.nodeName(id), Fence: []conf.FenceMethod{method}}
-	if power := wiring.PowerMethods(m.conf, n); len(power) > 0 && slices.Contains(m.node(id).SaysOff, power[0].Wiring) {
+	if m.saysOff(id, method) {
 		return fmt.Sprintf("fence method %s of %s has reported that the running node is off; run fence_check after the repair", method.Name, n.Name)
 	}
 	known := wiring.Results{}
@@ -122,14 +122,4 @@ func (m *Manager) FenceTestObstacle(tester cluster.NodeID) string {
 		}
 	}
 	return ""
-}
-
-// miswiredMethods returns the indexes of a node's methods that are Miswired.
-func (m *Manager) miswiredMethods(id cluster.NodeID) (indexes []int) {
-	for i, method := range m.methods(id) {
-		if m.Miswired(id, method) != "" {
-			indexes = append(indexes, i)
-		}
-	}
-	return indexes
 }

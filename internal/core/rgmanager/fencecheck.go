@@ -3,8 +3,11 @@ package rgmanager
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 )
 
 // FenceChecked reports the results of the status queries that Node has sent to fence devices.
@@ -72,3 +75,19 @@ func (m *Manager) FenceFault(id cluster.NodeID) string {
 
 // SaysOff returns the value of FenceChecked.SaysOff that is in effect for a node.
 func (m *Manager) SaysOff(id cluster.NodeID) []string { return m.node(id).SaysOff }
+
+// saysOff reports whether a method is known to call its running node off.
+func (m *Manager) saysOff(id cluster.NodeID, method conf.FenceMethod) bool {
+	power := wiring.PowerMethods(m.conf, conf.Node{Name: m.nodeName(id), Fence: []conf.FenceMethod{method}})
+	return len(power) > 0 && slices.Contains(m.node(id).SaysOff, power[0].Wiring)
+}
+
+// miswiredMethods returns the indexes of those methods.
+func (m *Manager) miswiredMethods(id cluster.NodeID) (indexes []int) {
+	for i, method := range m.methods(id) {
+		if m.saysOff(id, method) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
