@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -25,11 +26,13 @@ func topLevel(t testing.TB) string {
 func expectLockConflicts(t testing.TB) { lockTests.Store(topLevel(t), true) }
 
 func checkImageLocks(t testing.TB, l *Lab) {
-	if _, expected := lockTests.Load(topLevel(t)); expected {
+	ownKernel := func(h *Host) bool { return h.qemu }
+	if _, expected := lockTests.Load(topLevel(t)); expected || slices.ContainsFunc(l.Hosts, ownKernel) {
 		return
 	}
 	logs, _ := filepath.Glob(l.Logs + "/*/libvirt/qemu/*.log")
-	for _, name := range logs {
+	refusedResumes, _ := filepath.Glob(l.Logs + "/*/libvirtd.log")
+	for _, name := range append(logs, refusedResumes...) {
 		text, err := os.ReadFile(name)
 		must(t, err)
 		if line := lockConflict.Find(text); line != nil {
