@@ -16,12 +16,12 @@ type scheduleGenerator struct {
 	reaches []*regexp.Regexp
 }
 
-const allShares = 204
+const allShares = 208
 
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "defaults", schedule: NewDefaults, share: 100, reaches: []*regexp.Regexp{
+	{name: "defaults", schedule: NewDefaults, share: 104, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`disarms its watchdog, and runs \[vm`),
 		regexp.MustCompile(`but the node still writes to the witness`),
 		regexp.MustCompile(`the node is alive`),
