@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/atomicfile"
 )
 
 const switchoverFormat = 1
@@ -67,11 +66,7 @@ func (s *switchover) store(stage cluster.Handover) error {
 	if err != nil {
 		return err
 	}
-	partial := filepath.Join(filepath.Dir(s.file), "."+filepath.Base(s.file))
-	if err = os.WriteFile(partial, text, 0o600); err == nil {
-		err = os.Rename(partial, s.file)
-	}
-	if err != nil {
+	if err := atomicfile.Replace(s.file, text, 0o600); err != nil {
 		return fmt.Errorf("cannot record the state of the migration: %w", err)
 	}
 	return nil
