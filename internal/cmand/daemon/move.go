@@ -60,12 +60,21 @@ func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live s
 	return GuardMove(ctx, h, c, Move{Service: service, From: h.self, To: cluster.NodeIDs{target.ID}, Live: live})
 }
 
+// runningStorage returns the storage of a VM that runs on this node, or nil if it is not in cluster.conf.
+func (h *healthChecks) runningStorage(ctx context.Context, service string) vmrecord.StorageMap {
+	c, err := h.ActiveConfig(ctx)
+	if err != nil || c.Service(service) == nil {
+		return nil
+	}
+	return h.keeper(c).RunningStorage(ctx, *c.Service(service))
+}
+
 // CheckNow implements [Health].
 func (h *healthChecks) CheckNow(ctx context.Context, service string, nodes cluster.NodeIDs, live string) map[cluster.NodeID]cluster.NodeHealth {
 	questions := map[cluster.NodeID]health.Question{}
 	var storage vmrecord.StorageMap
-	if c, err := h.ActiveConfig(ctx); live != "" && err == nil && c.Service(service) != nil {
-		storage = h.keeper(c).RunningStorage(ctx, *c.Service(service))
+	if live != "" {
+		storage = h.runningStorage(ctx, service)
 	}
 	for _, id := range nodes {
 		questions[id] = health.Question{Services: []string{service}, Live: live, LiveStorage: storage}
