@@ -115,10 +115,14 @@ check: ## run gofmt, vet and staticcheck, and check go.mod
 SEEDS ?= 100000
 FROM  ?= 1
 simulate: ## run SEEDS random cluster simulations, starting at seed FROM
-	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
+	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -safety -seeds $(SEEDS) -from $(FROM)
+
+.PHONY: sweep
+sweep: ## simulate each operation with each fault at each step, and each pair of faults; takes up to a CPU hour
+	go test -count 1 -timeout 0 -v -run '^TestSweep$$' ./internal/testing/sim -sweep . -from $(FROM)
 
 .PHONY: criterion vulncheck
-criterion: ## run or resume the simulations that a release needs; takes four CPU hours
+criterion: sweep ## run the sweep, and run or resume the search for failures of safety; takes five CPU hours
 	go test -count 1 -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -criterion $(CURDIR)/testdata/criterion/$(RELEASE).json
 
 vulncheck: ## look for known vulnerabilities in the linked Go code; VULNDB=URL names another database

@@ -56,7 +56,7 @@ func TestAlarmListIsOnlyForTheTextOnATerminal(t *testing.T) {
 }
 
 func TestAlarmList(t *testing.T) {
-	const countdown = "the cluster waits at most until 12:03:34; if the node is off, fence_ack_manual n2 ends the wait"
+	const countdown = "the cluster waits until about 12:03:34; if the node is off, fence_ack_manual n2 ends the wait"
 	pulledCord := func(st *cluster.Status) {
 		st.Members[1].Online, st.Members[1].Manager = false, false
 		st.Fencing = []cluster.Fencing{{Node: 2, Waiting: countdown, Tried: []cluster.Attempt{{Device: "bmc2", Error: "ERROR: Failed: Unable to obtain correct plug status"}}}}

@@ -85,6 +85,19 @@ func (h Hypervisor) VM(_ context.Context, name string) (cluster.VM, bool, error)
 	return m, m.Defined || m.Running, nil
 }
 
+// SeenOff returns the VMs that have no process on this host, and that no request can still start.
+func (h Hypervisor) SeenOff(_ context.Context, names []string) map[string]cluster.OffVM {
+	h.w.Lock()
+	defer h.w.Unlock()
+	off := map[string]cluster.OffVM{}
+	for _, name := range names {
+		if !h.VMState(vmPrefix + name).Running {
+			off[name] = cluster.OffVM{HasState: h.TPM[vmPrefix+name] > 0}
+		}
+	}
+	return off
+}
+
 // Check runs the status check of a VM.
 func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
 	return h.check(svc.FullName(), deep)

@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
@@ -53,6 +54,7 @@ func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
 	return hypervisor.Open(hypervisor.Options{
 		RunDir:   p.runDir,
 		Starting: guard.Starting,
+		Running:  new(watchdog.Processes).Running,
 		Node:     node,
 		StateDir: p.stateDir,
 		SSH:      &ssh.Dialer{Warn: func(text string) { log.Warn("SSH configuration: " + text) }},

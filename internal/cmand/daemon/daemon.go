@@ -64,6 +64,8 @@ type Hypervisor interface {
 	Guests
 	List(ctx context.Context) ([]cluster.VM, error)
 	VM(ctx context.Context, name string) (m cluster.VM, found bool, err error)
+	// SeenOff returns those of the named VMs that are off and stay off. It does not ask libvirtd.
+	SeenOff(ctx context.Context, names []string) (off map[string]cluster.OffVM)
 	// StartFrom starts a VM. Its error matches cluster.ErrUnstarted if nothing was started.
 	StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error
 	Stop(ctx context.Context, svc conf.Service) error
@@ -434,6 +436,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.log.Error("cmand is exiting; services keep running because maintenance mode is on", "err", err)
 	case errors.Is(err, local.ErrOverdue):
 		d.stopServices(withPowerOffCause(context.Background(), err.Error()), overdueTime)
+	case d.core.KeepsAtExit(d.ended, err) && d.core.HostShutsDown():
+		d.log.Error("cmand is exiting while the host shuts down; shutting down its VMs", "err", err)
+		d.shutDownAll()
 	case d.core.KeepsAtExit(d.ended, err):
 		d.log.Error("cmand is exiting; services keep running for the rest of outage_timeout", "err", err)
 	default:

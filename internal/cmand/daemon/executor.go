@@ -259,7 +259,7 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	if err != nil {
 		x.Warn("cannot determine which VMs run on this node; it receives no VMs until libvirtd answers", "err", err)
 		if a.VMsOptional && ctx.Err() == nil {
-			return rgmanager.Probed{Op: a.Op, Running: slices.Sorted(slices.Values(x.services())), VMsUnknown: true}
+			return rgmanager.Probed{Op: a.Op, Running: slices.Sorted(slices.Values(x.services())), VMsUnknown: true, OffVMs: x.offVMs(ctx, a, t.Conf)}
 		}
 		return nil
 	}
@@ -324,17 +324,19 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 		unsettled = x.Services.Settle(ctx, t.Text) // a newly added service may run here until its initial stop ends
 	}
 	uses := x.deviceUses(ctx, a, t.Text)
+	vms, off, err := x.findVMs(ctx, a, c)
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
-	vms, err := x.queriedVMs(ctx, a, c)
 	var unmanaged []diskuse.VM
 	if x.guard != nil {
 		unmanaged = x.guard.use.Unmanaged(ctx, c)
 	}
 	var ev rgmanager.Found
-	ev.Measurement = x.measureForStart(ctx, c, func(service string) bool {
-		return slices.ContainsFunc(a.Services, func(q rgmanager.FindQuery) bool { return q.Service == service })
-	})
+	if len(off) == 0 {
+		ev.Measurement = x.measureForStart(ctx, c, func(service string) bool {
+			return slices.ContainsFunc(a.Services, func(q rgmanager.FindQuery) bool { return q.Service == service })
+		})
+	}
 	for _, q := range a.Services {
 		seen := rgmanager.FindResult{Op: q.Op}
 		switch svc := c.Service(q.Service); {
@@ -350,7 +352,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 			}
 		default:
 			m, reported := vms[svc.Name]
-			if err != nil && !reported {
+			if seen.Unasked = off[svc.Name]; err != nil && !reported && !seen.Unasked {
 				seen.Error = err.Error()
 				break
 			}
@@ -360,7 +362,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 				seen.Running, seen.Error = false, "the VM is being migrated"
 			case m.InTransition():
 				seen.Starting = true
-			case !m.Running:
+			case !m.Running && !seen.Unasked:
 				seen.Emigrated = x.Hypervisor.Emigrated(ctx, svc.Name)
 			}
 			if len(unmanaged) > 0 {
@@ -403,7 +405,7 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 	case svc.VM == nil && x.Services == nil:
 		return errNoAgents(svc.FullName())
 	case svc.VM == nil:
-		return x.Services.Start(cluster.WithOrders(ctx, cluster.Orders{Devices: a.Devices, Sizes: a.Sizes}), t.Text, svc.FullName())
+		return x.Services.Start(cluster.WithOrders(ctx, cluster.Orders{Devices: a.Devices, Sizes: a.Sizes, InPlace: a.InPlace}), t.Text, svc.FullName())
 	}
 	if err := x.gate(ctx, a.Service); err != nil {
 		return err

@@ -16,6 +16,8 @@ import (
 type Health interface {
 	// Gate probes the storage of a VM, and returns the problem if a probe hangs.
 	Gate(ctx context.Context, service string) *cluster.Problem
+	// AbandonedMedia returns the CD images on broken storage that Gate disregards.
+	AbandonedMedia(service string) []string
 	// AwaitFirst waits briefly for the monitor's first probe results.
 	AwaitFirst(ctx context.Context)
 	// CheckNow has nodes check now whether they can run a VM, and returns their problems. `live` is the XML to

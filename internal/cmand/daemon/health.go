@@ -108,6 +108,11 @@ func (h *healthChecks) Gate(ctx context.Context, service string) *cluster.Proble
 	return h.monitor.Gate(ctx, service)
 }
 
+// AbandonedMedia implements [Health].
+func (h *healthChecks) AbandonedMedia(service string) []string {
+	return h.monitor.AbandonedMedia(service)
+}
+
 // AwaitFirst implements [Health].
 func (h *healthChecks) AwaitFirst(ctx context.Context) { h.monitor.AwaitFirst(ctx) }
 

@@ -32,6 +32,7 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 	if a.Force {
 		x.Hypervisor.EndJobs(ctx, svc.Name)
 	}
+	ctx = cluster.WithOrders(ctx, cluster.Orders{WithoutUplink: a.WithoutUplink})
 	vm := *svc
 	if a.Unthrottled && vm.VM != nil {
 		vm.VM = vm.VM.Unthrottled()
@@ -73,7 +74,10 @@ func (h *healthChecks) RecheckMigration(ctx context.Context, service, node, live
 	if err != nil {
 		return nil // the migration itself reports the error
 	}
-	isOutage := func(p cluster.Problem) bool { return p.Affects(service) && p.Severity.HarmsRunningVM() }
+	how := cluster.Move{Live: true, WithoutUplink: cluster.OrdersOf(ctx).WithoutUplink}
+	isOutage := func(p cluster.Problem) bool {
+		return p.Affects(service) && p.Severity.HarmsRunningVM() && how.Forbids(&p)
+	}
 	outage := false
 	answered := h.query(ctx, func() {
 		m := h.core.Manager()

@@ -26,6 +26,7 @@ type Move struct {
 func GuardMove(ctx context.Context, h Health, c *conf.Config, mv Move) error {
 	reports := h.CheckNow(ctx, mv.Service, mv.To, mv.Live)
 	refusal := func(how cluster.Move) error {
+		how.WithoutUplink = cluster.OrdersOf(ctx).WithoutUplink
 		var causes []string
 		for _, id := range mv.To {
 			report, known := reports[id]

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"time"
 
 	"fangnetz/internal/core/local"
@@ -70,6 +71,25 @@ func (x *Executor) stopFor(ctx context.Context, svc *conf.Service, hard bool, ab
 		}
 	}
 	return x.stop(withPowerOffCause(ctx, about.Cause), svc, hard)
+}
+
+// shutDownAll shuts down the configured VMs of a host that would otherwise take them along. The watchdog process ends
+// those that outlast outage_timeout.
+func (d *Daemon) shutDownAll() {
+	ctx, cancel := context.WithDeadline(context.Background(), d.core.KeptUntil())
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, svc := range d.conf().Services {
+		if svc.VM == nil {
+			continue
+		}
+		wg.Go(func() {
+			if err := d.executor.stopFor(ctx, &svc, false, local.StopContext{Elsewhere: true}); err != nil {
+				d.log.Error("cannot stop service", "service", svc.FullName(), "err", err)
+			}
+		})
+	}
+	wg.Wait()
 }
 
 func (d *Daemon) addPowerOffHistory(node cluster.NodeID, p powerOff) {

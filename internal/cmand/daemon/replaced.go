@@ -22,6 +22,7 @@ import (
 
 // An administrator can replace the volume of a stopped service under its name. An explicit enable then accepts the new
 // device if all nodes of the service see it under that name, no member has the old one, and nothing else uses it.
+// A disabled <service> also accepts a copy beside the old device; for a VM, cmand record restore does that.
 // Otherwise the start refuses the device, as every failover and migration does.
 
 // replacementQuestion asks a member about the devices of a service. For a device without New, the member answers with
@@ -30,6 +31,7 @@ type replacementQuestion struct {
 	question
 	Service string
 	Devices []rgmanager.Replacement
+	Copied  bool `json:",omitempty"` // the old devices may still exist
 }
 
 // replacements returns the new devices that an enable of a service would accept.
@@ -37,12 +39,13 @@ func (d *Daemon) replacements(ctx context.Context, service string) []rgmanager.R
 	var svc *conf.Service
 	var c *conf.Config
 	var members cluster.NodeIDs
-	known := map[string]string{}
+	known, q := map[string]string{}, replacementQuestion{Service: service}
 	d.query(ctx, func() {
 		if m := d.core.Manager(); m != nil && m.Quorate && m.AtRest(service) {
 			c, members = d.conf(), d.core.View().Members
 			svc = c.Service(service)
 			maps.Copy(known, m.ServiceDevices(service))
+			q.Copied = m.AcceptsCopies(service)
 		}
 	})
 	if svc == nil {
@@ -55,7 +58,6 @@ func (d *Daemon) replacements(ctx context.Context, service string) []rgmanager.R
 	if len(known) == 0 || len(nodes) == 0 || slices.ContainsFunc(nodes, func(id cluster.NodeID) bool { return !members.Has(id) }) {
 		return nil
 	}
-	q := replacementQuestion{Service: service}
 	for _, path := range slices.Sorted(maps.Keys(known)) {
 		q.Devices = append(q.Devices, rgmanager.Replacement{Path: path, Old: known[path]})
 	}
@@ -93,7 +95,7 @@ func (d *Daemon) answerReplacement(ctx context.Context, q replacementQuestion) {
 		for _, r := range q.Devices {
 			found, err := d.identify(ctx, c, svc, r.Path)
 			if err == nil && r.New != "" {
-				err = d.objectToReplacement(ctx, c, svc, r, found)
+				err = d.objectToReplacement(ctx, c, svc, r, found, q.Copied)
 			}
 			if err != nil {
 				return a, err
@@ -117,11 +119,11 @@ func (d *Daemon) identify(ctx context.Context, c *conf.Config, svc conf.Service,
 	return string(found.Device), err
 }
 
-func (d *Daemon) objectToReplacement(ctx context.Context, c *conf.Config, svc conf.Service, r rgmanager.Replacement, found string) error {
+func (d *Daemon) objectToReplacement(ctx context.Context, c *conf.Config, svc conf.Service, r rgmanager.Replacement, found string, copied bool) error {
 	if slices.Contains(c.AllowedNodes(svc.Domain), d.self) && found != r.New {
 		return fmt.Errorf("%s is not the new device (%s)", r.Path, r.New)
 	}
-	if old := blockdev.ID(r.Old).Find(""); old != "" {
+	if old := blockdev.ID(r.Old).Find(""); old != "" && !copied {
 		return fmt.Errorf("the former device still exists as /dev/%s", old.Name())
 	}
 	users := d.users(ctx, c)

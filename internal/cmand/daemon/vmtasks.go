@@ -126,9 +126,17 @@ type declined struct{ notStarted }
 
 // startVM restores a VM's state on this node from its record, and starts the VM.
 func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.Start, c *conf.Config) error {
+	var abandoned []string
+	if x.Health != nil {
+		abandoned = x.Health.AbandonedMedia(a.Service)
+	}
 	switch r := a.Record; {
+	case len(abandoned) > 0 && !a.MayEject:
+		return notStarted{fmt.Errorf("the storage of %s hangs or fails", abandoned[0])}
 	case r.Problem != "" && r.Holder == a.On:
-		return x.Hypervisor.StartFrom(ctx, svc, x.keeper(c).StorageOnly(svc))
+		record := x.keeper(c).StorageOnly(svc)
+		record.Ejected = abandoned
+		return x.Hypervisor.StartFrom(ctx, svc, record)
 	case r.Problem != "":
 		return notStarted{fmt.Errorf("the VM record is stale (%s: %s); start the VM on that node, or accept the record with 'cmand record restore %s current'",
 			c.NodeName(r.Holder), r.Problem, a.Service)}
@@ -147,9 +155,11 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 		return declined{notStarted{err}}
 	}
 	record = record.WithoutSlices()
+	record.Ejected = abandoned
 	err = x.Hypervisor.StartFrom(ctx, svc, record)
 	if a.MayEject && errors.Is(err, cluster.ErrHasMedium) {
-		if record.Ejected = x.deletedMedia(ctx, a); len(record.Ejected) > 0 {
+		if deleted := x.deletedMedia(ctx, a); len(deleted) > len(abandoned) {
+			record.Ejected = deleted
 			err = x.Hypervisor.StartFrom(ctx, svc, record)
 		}
 	}

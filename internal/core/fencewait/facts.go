@@ -30,6 +30,8 @@ type Facts struct {
 	KeepsGuests  bool          // it has announced that it uses outage_timeout
 	SilentFor    time.Duration // since Marks.Silent was set
 	WatchdogRuns bool          // a round has reached fence_watchdog
+	// PowerFailed is set if an agent of that round has failed before.
+	PowerFailed bool
 	// WatchdogFirst is set if no other method that would work precedes fence_watchdog.
 	WatchdogFirst bool
 	Marks

@@ -80,10 +80,21 @@ func (f Facts) graceAnswered(t Trigger) Plan {
 	return f.ask(Continue, 0, Powered)
 }
 
+// repeatTime is how long a power method usually takes to fail if its device answers queries.
+const repeatTime = 30 * time.Second
+
 // awaitsWatchdog keeps asking while fence_watchdog waits. A fence device can answer late, as after a power change.
+// A power method that has failed is repeated by the same rule as at first, unless that could delay the watchdog's result.
 func (f Facts) awaitsWatchdog(t Trigger) Plan {
 	if t == FoundOff && f.AsksFirst {
 		return Plan{Step: FenceLater}
 	}
-	return Plan{}
+	answered := t == DeviceAnswers || t == NodeAnswers || t == NoAnswer
+	if !f.PowerFailed || !answered || f.SinceLoss+repeatTime >= f.SelfFence {
+		return Plan{}
+	}
+	if t == DeviceAnswers && f.Silent && f.SilentFor >= f.Conf.Grace() {
+		return Plan{Step: FenceLater, Marks: Marks{Silent: true}}
+	}
+	return Plan{Step: Continue, Marks: Marks{Silent: t == DeviceAnswers}, Wait: Wait{Cause: MayBeRunning, AfterLoss: f.SelfFence}}
 }

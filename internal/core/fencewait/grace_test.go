@@ -19,6 +19,11 @@ func TestGrace(t *testing.T) {
 	asking := func(since, silent time.Duration) func(*Facts) {
 		return func(f *Facts) { f.Unreached, f.SinceLoss, f.Silent, f.SilentFor = true, since, silent > 0, silent }
 	}
+	afterFailure := func(since, silent time.Duration) func(*Facts) {
+		return func(f *Facts) {
+			f.WatchdogRuns, f.PowerFailed, f.SinceLoss, f.Silent, f.SilentFor = true, true, since, silent > 0, silent
+		}
+	}
 	unreached, silent := Marks{Unreached: true}, Marks{Unreached: true, Silent: true}
 	for _, c := range []struct {
 		name    string
@@ -50,6 +55,10 @@ func TestGrace(t *testing.T) {
 		{"DRBD blocks", Blocks, lost(setup, asking(5*s, 4*s)), Plan{Step: FenceLater}, ""},
 		{"off ends the wait for the watchdog", FoundOff, lost(setup, func(f *Facts) { f.WatchdogRuns = true }), Plan{Step: FenceLater}, ""},
 		{"on does not", DeviceAnswers, lost(setup, func(f *Facts) { f.WatchdogRuns = true }), Plan{}, ""},
+		{"a failed power-off is repeated", DeviceAnswers, lost(setup, afterFailure(60*s, 59*s)), Plan{Step: FenceLater, Marks: Marks{Silent: true}}, ""},
+		{"not beside a heartbeat", NodeAnswers, lost(setup, afterFailure(60*s, 59*s)), Plan{Step: Continue}, MayBeRunning},
+		{"and then only after another grace time", DeviceAnswers, lost(setup, afterFailure(70*s, 0)), Plan{Step: Continue, Marks: Marks{Silent: true}}, MayBeRunning},
+		{"nor just before the watchdog's result", DeviceAnswers, lost(setup, afterFailure(181*s, 180*s)), Plan{}, ""},
 	} {
 		got := Next(c.trigger, c.facts)
 		cause := got.Wait.Cause

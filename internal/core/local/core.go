@@ -43,6 +43,7 @@ type Core struct {
 	leaveBy      time.Time // deadline for leaving; zero if there is none
 	left         int       // services on this node plus the cluster's remaining stop work, when leaveBy was set
 	evacuating   bool      // whether leaveBy allows for rgmanager.LongestEvacuation
+	awaitsReturn bool      // whether it allows for the return of a lost node
 	released     bool      // the manager has allowed this node to leave
 	disarming    disarming
 	overdue      bool // this node runs no services, and its wait for other nodes has timed out
@@ -82,6 +83,8 @@ type Core struct {
 	fencing   map[rgmanager.Op]*Task   // running Fence and PowerOn tasks
 	probing   *Task                    // the latest probe, running or waiting
 	found     []string                 // the services that the latest probe has found, except VMs that have ended since
+	probedOp  rgmanager.Op             // of that probe, unless libvirtd did not respond
+	probedAt  time.Time                // when that probe ended, or when the running one was ordered
 	polling   map[string]*Task         // tasks that are checking what runs on this node, by VM name; "" checks all services
 	inquiries map[cluster.NodeID]*Task // running Inquire tasks, by the node that they concern
 	checks    checks

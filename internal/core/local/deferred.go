@@ -47,8 +47,21 @@ func (c *Core) releaseDeferred() {
 	waiting := c.deferred
 	c.deferred = nil
 	for _, e := range waiting {
+		if s, sends := e.(Send); sends && !c.defers(e) {
+			e = c.restamped(s)
+		}
 		c.emit(e)
 	}
+}
+
+// restamped gives a message that has waited for long the current time. Cluster time would otherwise pass again through
+// the whole wait.
+func (c *Core) restamped(s Send) Send {
+	if m := s.message; m != nil && m.Beat != 0 && c.timestamp()-m.Beat > bypassDelay.Milliseconds() {
+		m.Beat = c.timestamp()
+		s.Data = c.encode(*m)
+	}
+	return s
 }
 
 func (c *Core) isDeferred(t *Task) bool { return slices.Contains(c.deferred, Effect(t)) }

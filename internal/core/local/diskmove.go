@@ -152,7 +152,7 @@ func (c *Core) followDiskMoves(retry bool) {
 			c.reportBusy(name, "")
 		}
 		if mv.task == nil {
-			c.advanceDiskMove(mv, known, retry)
+			c.advanceDiskMove(mv, known && shown.Phase == mv.Phase, retry)
 		}
 		if retry && mv.Pauses() && m.Fault(name) == "" {
 			c.recheck(name)
@@ -160,7 +160,7 @@ func (c *Core) followDiskMoves(retry bool) {
 	}
 }
 
-// advanceDiskMove starts the next task of a move. `confirmed` is true if the manager has accepted the move.
+// advanceDiskMove starts the next task of a move. `confirmed` is true if the manager shows its phase.
 func (c *Core) advanceDiskMove(mv *diskMove, confirmed, retry bool) {
 	switch mv.Phase {
 	case cluster.DiskAnnounced:
@@ -172,21 +172,28 @@ func (c *Core) advanceDiskMove(mv *diskMove, confirmed, retry bool) {
 		c.startDiskStep(mv)
 	case cluster.DiskCopied:
 		obstacle := c.replica.Manager().DiskSwitchObstacle(mv.service)
-		if obstacle == "" && c.InStep() && !c.lags() {
+		if obstacle == "" && confirmed && c.InStep() && !c.lags() {
 			c.enterPhase(mv, cluster.DiskSwitching)
 			c.startDiskStep(mv)
 		} else if c.now.Sub(mv.since) > switchWait {
 			c.abortDiskMove(mv.service, cmp.Or(obstacle, "the cluster membership keeps changing"))
 		}
 	case cluster.DiskStoring, cluster.DiskAborting:
-		if version := c.durableRecord(mv.service); retry || !version.IsZero() && version != mv.tried {
+		if version := c.durableRecord(mv); retry || !version.IsZero() && version != mv.tried {
 			c.startDiskStep(mv)
 		}
 	}
 }
 
-func (c *Core) durableRecord(service string) cluster.RecordVersion {
-	if role, ok := c.recordRole(service); ok && c.InStep() && c.replica.Manager().RecordDurable(service) {
+// durableRecord returns the record on which the guest of a move may resume. After the usual pause, the guest no longer
+// waits for a member that the cluster can do without.
+func (c *Core) durableRecord(mv *diskMove) cluster.RecordVersion {
+	role, ok := c.recordRole(mv.service)
+	if !ok || !c.InStep() {
+		return cluster.RecordVersion{}
+	}
+	m, overdue := c.replica.Manager(), c.now.Sub(mv.since) > usualPause
+	if m.RecordDurable(mv.service) || overdue && m.RecordSurvives(mv.service) {
 		return role.Version
 	}
 	return cluster.RecordVersion{}
@@ -194,7 +201,7 @@ func (c *Core) durableRecord(service string) cluster.RecordVersion {
 
 func (c *Core) startDiskStep(mv *diskMove) {
 	m := c.replica.Manager()
-	mv.tried = c.durableRecord(mv.service)
+	mv.tried = c.durableRecord(mv)
 	unmanaged := m != nil && m.Quorate && m.Conf().Service(mv.service) == nil
 	mv.task = c.task(DiskStep{Service: mv.service, Move: mv.DiskMove, Durable: mv.tried, Unmanaged: unmanaged}, "")
 	c.start(mv.task)

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -13,8 +14,9 @@ type Effect any
 type (
 	// Send multicasts Data.
 	Send struct {
-		Data  []byte
-		event bool // Data is a manager event or an Unreplicated; both wait for pending state writes (Core.defers)
+		Data    []byte
+		event   bool             // Data is a manager event or an Unreplicated; both wait for pending state writes (Core.defers)
+		message *replica.Message // from which Data was encoded; may be nil
 	}
 	// Applied reports an event that the manager has applied.
 	Applied struct{ Event rgmanager.Event }

@@ -34,6 +34,9 @@ func (c *Core) Leave(now time.Time, host bool) []Effect {
 	return c.end()
 }
 
+// HostShutsDown reports whether this node leaves because its host shuts down.
+func (c *Core) HostShutsDown() bool { return c.leaving && c.hostShutdown }
+
 // ErrLeft means that the daemon has left the cluster gracefully.
 var ErrLeft = errors.New("left the cluster")
 
@@ -60,9 +63,16 @@ func (c *Core) setLeaveDeadline() {
 		return
 	}
 	m, left := c.replica.Manager(), c.occupants()
+	var awaitsReturn cluster.NodeIDs
 	if m != nil {
-		left += m.StopSteps() + m.Evacuations()
+		awaitsReturn = m.AwaitedByLeavers()
+		left += m.StopSteps() + m.Evacuations() + len(awaitsReturn)
 	}
+	if len(awaitsReturn) > 0 && !c.awaitsReturn {
+		c.log(LevelWarn, "this node stays a member until the lost node returns or is fenced, because other guests depend on its vote; if that node is off, fence_ack_manual ends the wait",
+			"node", c.nodeNames(awaitsReturn))
+	}
+	c.awaitsReturn = len(awaitsReturn) > 0
 	evacuating := m != nil && m.Evacuations() > 0
 	if !c.leaveBy.IsZero() && left == c.left && evacuating == c.evacuating {
 		return
@@ -79,6 +89,9 @@ func (c *Core) setLeaveDeadline() {
 			} else if slices.ContainsFunc(m.MayRunOn(svc.FullName()), awaited) {
 				wait = max(wait, leaveTime+agentsTime)
 			}
+		}
+		if len(awaitsReturn) > 0 {
+			wait += c.Conf().OutageTimeout
 		}
 		if evacuating {
 			wait += rgmanager.LongestEvacuation

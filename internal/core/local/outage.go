@@ -46,8 +46,9 @@ var ErrRingLost = errors.New("lost the connection to corosync")
 // is an outage. The next cmand replaces it and adopts the services, or the watchdog process ends them in time.
 func (c *Core) KeepsAtExit(now time.Time, cause error) bool {
 	m := c.replica.Manager()
-	crashed := errors.Is(cause, ErrRingLost) && m != nil && m.WouldSpare(c.local)
-	return c.RidesOutage(now) || c.Keeps(now) && crashed
+	// Without the replicated state, the deadline from the previous cmand is all that is known.
+	spared := m == nil && c.Conf().OutageTimeout > 0 && !c.Conf().TwoNode && !c.Conf().DLM.Wanted || m != nil && m.WouldSpare(c.local)
+	return c.RidesOutage(now) || c.Keeps(now) && spared && errors.Is(cause, ErrRingLost)
 }
 
 // keep sets the end of the time for which this node may run its services without quorum.

@@ -86,7 +86,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	c.noteProgress()
 	c.followNodeStates(out.Events, out.Loaded)
 	c.syncIntent()
-	c.followDeviceQuestion(out.Events)
+	c.followDeviceQuestion(out.Events, out.Loaded)
 	c.followLeaveAll(out.Events)
 	c.depart()
 	c.setLeaveDeadline()

@@ -16,8 +16,8 @@ import (
 //
 // The daemon retries a failed write for two minutes, while its services keep running. A full disk does not
 // prevent writing the record, which needs no new space, and rarely prevents writing cluster.conf. If the
-// write still fails and other members wait for this node, the daemon stops this node's VMs and exits. Those members
-// can then start them.
+// write is late, a joining node steps aside (rgmanager.Unsaved). If it still fails and other members wait for this node,
+// the daemon stops this node's VMs and exits. Those members can then start them.
 type Persist struct {
 	On           cluster.NodeID
 	Config       string                 // text of cluster.conf; empty leaves the file unchanged
@@ -86,7 +86,7 @@ func (c *Core) retrySave(t *Task, ev rgmanager.Event) bool {
 	if !persists || end.Error == "" || m == nil || a.Watchdog != "" {
 		return false
 	}
-	if alone := len(c.replica.Members()) == 1; !alone && !c.OnlyRuns() {
+	if alone := len(c.replica.Members()) == 1; !alone && !c.OnlyRuns() && !m.MayBypass(c.local) {
 		return false
 	}
 	if c.unsaved == nil {
@@ -94,6 +94,24 @@ func (c *Core) retrySave(t *Task, ev rgmanager.Event) bool {
 	}
 	c.unsaved, c.saveAt = t, c.now.Add(savePause)
 	return true
+}
+
+// bypassDelay is how long the other members wait for the write of a joining node.
+const bypassDelay = 10 * time.Second
+
+// stepAside tells the other members what this node runs, while its answer to their probe waits for the disk.
+func (c *Core) stepAside() {
+	if c.persisting == 0 || c.probing != nil || c.now.Sub(c.probedAt) < bypassDelay || !c.InStep() {
+		return
+	}
+	ev := rgmanager.Unsaved{Op: c.probedOp, Node: c.local, Running: c.found, Stored: c.records.stored}
+	if !c.replica.Manager().AwaitsUnsaved(ev) {
+		return
+	}
+	if m, err := c.replica.Event(ev); err == nil {
+		m.Beat = c.timestamp()
+		c.emit(Send{Data: c.encode(m)}) // it does not wait like other events
+	}
 }
 
 // OnlyRuns is rgmanager.Manager.OnlyRuns for this node. Until its probe has ended, it may be running any service.

@@ -63,7 +63,10 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 	if ev.FilesOnly {
 		return c.end()
 	}
-	c.found = slices.DeleteFunc(c.found, func(found string) bool { return found == name && !ev.VM.Running })
+	c.found = slices.DeleteFunc(c.found, func(found string) bool { return found == name })
+	if ev.VM.Running {
+		c.found = slices.Sorted(slices.Values(append(c.found, name)))
+	}
 	c.noteDestroyed(name, ev.VM)
 	delete(c.checks.stopped, name)
 	if !ev.VM.Running {

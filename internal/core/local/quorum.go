@@ -46,10 +46,14 @@ func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
 
 // followDeviceQuestion restarts deviceLossDelay when the manager asks for the device's state, because this node has
 // joined or another is leaving. An answer that the device is lost then rests on a status from after the question.
-func (c *Core) followDeviceQuestion(events []rgmanager.Event) {
+// `loaded` is set if the question may have come with a snapshot.
+func (c *Core) followDeviceQuestion(events []rgmanager.Event, loaded bool) {
 	m := c.replica.Manager()
 	if m == nil || c.deviceLostAt.IsZero() || !m.AsksForDevice(c.local) {
 		return
+	}
+	if loaded {
+		c.deviceLostAt = c.now
 	}
 	for _, ev := range events {
 		switch ev.(type) {

@@ -26,12 +26,18 @@ func (c *Core) Unfenced(now time.Time, node cluster.NodeID, by string) []Effect 
 
 // send multicasts a message, and returns its encoding.
 func (c *Core) send(m replica.Message) []byte {
+	data := c.encode(m)
+	if data != nil {
+		c.emit(Send{Data: data, event: m.Event != nil, message: &m})
+	}
+	return data
+}
+
+func (c *Core) encode(m replica.Message) []byte {
 	data, err := json.Marshal(m)
 	if err != nil {
 		c.log(LevelError, "cannot encode a message", "err", err)
-		return nil
 	}
-	c.emit(Send{Data: data, event: m.Event != nil})
 	return data
 }
 

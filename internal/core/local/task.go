@@ -1,8 +1,6 @@
 package local
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"fangnetz/internal/core/replica"
@@ -17,12 +15,8 @@ const (
 	unfenceKey = "unfence"      // tasks that run the devices of <unfence>
 )
 
-const (
-	// probePause is the time before a failed probe is repeated.
-	probePause = 2 * time.Second
-	// rewritePause is the time before a failed write of cluster.conf is repeated, as on a full disk.
-	rewritePause = 30 * time.Second
-)
+// rewritePause is the time before a failed write of cluster.conf is repeated, as on a full disk.
+const rewritePause = 30 * time.Second
 
 // Task is an operation that the caller runs outside the event loop. The caller must report its end to
 // Core.Ended exactly once.
@@ -71,7 +65,7 @@ func (c *Core) execute(a rgmanager.Action) {
 			c.answer(p.event, a)
 		}
 	case rgmanager.Probe:
-		c.probing = c.task(a, "")
+		c.probing, c.probedAt = c.task(a, ""), c.now
 		c.probe()
 	case rgmanager.Find:
 		c.start(c.task(a, ""))
@@ -161,15 +155,6 @@ func (c *Core) queue(t *Task) {
 	}
 }
 
-// probe starts the manager's latest query of which services this node runs, once no task remains that could
-// start or stop a service.
-func (c *Core) probe() {
-	idle := !slices.ContainsFunc(slices.Collect(maps.Keys(c.work)), func(key string) bool { return key != configKey && key != unfenceKey })
-	if t := c.probing; t != nil && !t.begun && idle {
-		c.start(t)
-	}
-}
-
 // Ended processes the result of a task. ev is nil if the task has none, as after a cancellation.
 func (c *Core) Ended(now time.Time, t *Task, ev rgmanager.Event) []Effect {
 	c.begin(now)
@@ -190,18 +175,8 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 	}
 	switch a := t.Action.(type) {
 	case rgmanager.Probe:
-		switch {
-		case c.probing != t:
-			ev = nil // a newer probe or a new manager has superseded it
-		case ev == nil:
-			c.probeAt = c.now.Add(probePause)
-		default:
-			probed, _ := ev.(rgmanager.Probed)
-			c.probing, c.found = nil, slices.Clone(probed.Running)
-			// Send the health report before the probe result, so that the manager has it when it first places
-			// services.
-			c.healthSentAt = time.Time{}
-			c.syncHealth()
+		if !c.endProbe(t, a, ev) {
+			ev = nil
 		}
 	case rgmanager.Fence:
 		switch {

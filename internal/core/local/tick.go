@@ -64,8 +64,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 	}
 	c.timers = slices.DeleteFunc(c.timers, func(w timer) bool { return !now.Before(w.at) })
 	if due(&c.probeAt) && c.probing != nil {
-		c.probing.begun = false
-		c.probe()
+		c.repeatProbe()
 	}
 	if due(&c.rewriteAt) {
 		c.queue(c.task(rgmanager.Activate{On: c.local, Text: c.replica.Config(), Version: c.Conf().Version}, configKey))
@@ -107,7 +106,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 
 // repeatReports sends what the replicated state lacks. During a failed Persist, the events would only pile up.
 func (c *Core) repeatReports() {
-	if c.unsaved != nil {
+	if c.stepAside(); c.unsaved != nil {
 		return
 	}
 	c.syncIntent()

@@ -73,10 +73,10 @@ func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Fou
 		seen := &found.Services[i]
 		role, _ := c.recordRole(q.Service)
 		mayHaveState := role.Holder || role.Version.IsZero() || seen.Defined || c.records.watched[q.Service] != nil
-		if t.isVM(q.Service) && seen.Error == "" && !seen.Running && mayHaveState {
+		if t.isVM(q.Service) && seen.Error == "" && !seen.Running && !seen.Unasked && mayHaveState {
 			names = append(names, q.Service)
 		}
-		seen.Defined = false
+		seen.Defined, seen.Unasked = false, false
 	}
 	c.afterRefresh(names, func(failed map[string]error) {
 		for i, q := range a.Services {

@@ -39,7 +39,7 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 				why += ", and it is fenced at " + clockTime(at) + " if it stays silent"
 			}
 			if !now.After(v.deadline()) { // a stalled member or ring delays the timers
-				why += "; the cluster waits at most until " + clockTime(v.deadline())
+				why += "; the cluster waits until about " + clockTime(v.deadline())
 			}
 			remedy := "if the node is off, fence_ack_manual %s ends the wait"
 			if v.wait.Cause == fencewait.Alive && noDevice {

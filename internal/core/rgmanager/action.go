@@ -26,6 +26,8 @@ type (
 		// VMsOptional allows the node to answer without its VMs (Probed.VMsUnknown) if libvirtd does not
 		// respond.
 		VMsOptional bool `json:",omitempty"`
+		// ByProcess asks for Probed.OffVMs in that case. The node sets it when libvirtd has been silent for a while.
+		ByProcess bool `json:",omitempty"`
 	}
 
 	// Find asks a node which of the listed services it runs. All such queries that one event causes for a
@@ -33,6 +35,7 @@ type (
 	Find struct {
 		On       cluster.NodeID
 		Services []FindQuery
+		Silent   bool `json:",omitempty"` // libvirtd is known not to respond, so the process table is asked first
 		Quiet    bool // part of an endless retry, so the daemon does not log it
 	}
 
@@ -48,7 +51,8 @@ type (
 		Enables bool `json:",omitempty"`
 		// MayEject lets a VM start with an empty drive in the place of a deleted CD image.
 		MayEject bool `json:",omitempty"`
-		// Devices and Sizes are those fields of cluster.Orders, for a <service>.
+		// InPlace, Devices and Sizes are those fields of cluster.Orders, for a <service>.
+		InPlace bool              `json:",omitempty"`
 		Devices map[string]string `json:",omitempty"`
 		Sizes   map[string]int64  `json:",omitempty"`
 		Quiet   bool              // part of an endless retry, so the daemon does not log it
@@ -100,6 +104,8 @@ type (
 		Force bool `json:",omitempty"`
 		// Unthrottled makes the migration fail rather than slow the guest's CPUs.
 		Unthrottled bool `json:",omitempty"`
+		// WithoutUplink is that field of cluster.Orders.
+		WithoutUplink bool `json:",omitempty"`
 	}
 
 	// Convalesce restarts the failed non-critical resources of a running service. The node answers with
@@ -228,6 +234,9 @@ type FindQuery struct {
 	Service string // full name
 	// Devices has the identities of a <service>'s devices by path, because a node can use one under another name.
 	Devices map[string]string `json:",omitempty"`
+	// ByProcess lets the node answer from its process table that a VM is off, if libvirtd does not respond.
+	// Unrecorded withdraws that if the node has UEFI variables or a TPM of the VM, because no VM record has them.
+	ByProcess, Unrecorded bool `json:",omitempty"`
 }
 
 func (a Probe) Node() cluster.NodeID       { return a.On }

@@ -97,7 +97,7 @@ func (m *Manager) quorateAlone(ids cluster.NodeIDs) bool {
 // followStop recomputes state.Stopping, and so begins or ends a stop of the whole cluster.
 func (m *Manager) followStop() {
 	stopping := m.Quorate && m.anyNode((*node).withdraws) && !m.quorateAlone(m.nodesWhere((*node).mayStay))
-	if stopping == m.Stopping || stopping && m.rechecksDevice() {
+	if stopping == m.Stopping || stopping && (m.rechecksDevice() || len(m.returnAvertsStop()) > 0) {
 		return
 	}
 	m.Stopping = stopping

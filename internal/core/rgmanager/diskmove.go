@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"fmt"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -45,7 +46,17 @@ func (m *Manager) diskMoved(ev DiskMoved) {
 	if rival := m.TargetRival(s.name, mv); rival != "" && mv.Phase == cluster.DiskAnnounced {
 		mv.Phase, mv.Problem = cluster.DiskEnded, rival
 	}
+	if copied := mv.Phase == cluster.DiskCopied && (s.DiskMove == nil || s.DiskMove.Phase != mv.Phase); copied {
+		m.proveWrites(s)
+	}
 	m.setDiskMove(s, mv)
+}
+
+// proveWrites has each member store the record of a VM again. The guest is paused only after all have done so.
+func (m *Manager) proveWrites(s *service) {
+	if v := m.VMRecords[s.name].Version; m.protocol >= featureWriteProof && m.RecordDurable(s.name) {
+		m.renumber(s.name, v.Term, v.Holder, true)
+	}
 }
 
 // TargetRival describes the move of another VM to the target of mv, or returns "".
@@ -94,6 +105,20 @@ func (m *Manager) RecordDurable(name string) bool {
 	return m.Quorate && status != nil && status.Current() && m.EpochStampDurable() && !m.contested()
 }
 
+// RecordSurvives is like Manager.RecordDurable, but treats a member that lacks the record like an absent node: either
+// the others are a majority, or the quorum disk shows that it has missed a change.
+func (m *Manager) RecordSurvives(name string) bool {
+	status, stored := m.RecordStatus(name), m.VMRecords[name].Stored
+	if !m.Quorate || status == nil || status.Problem != "" || len(stored) == 0 || !m.EpochStampDurable() {
+		return false
+	}
+	if !m.conf.DisjointQuorums() {
+		return m.ExpectedOverride == 0 && m.tally(m.conf, stored).Enough()
+	}
+	lags := func(id cluster.NodeID) bool { return m.Roster.Of(id) == epoch.Lagging }
+	return m.WritesEpochStamp() && !m.AwaitsDiskEpoch() && all(status.Behind, lags)
+}
+
 // DiskSwitchObstacle returns why a guest must not be paused for the switch to a new image, or "". The pause lasts
 // until the record is durable.
 func (m *Manager) DiskSwitchObstacle(name string) string {
@@ -109,6 +134,8 @@ func (m *Manager) DiskSwitchObstacle(name string) string {
 	switch {
 	case m.inMaintenance():
 		return reason.New(whyInMaintenance).String()
+	case m.RecordNeeded(name):
+		return "the VM record cannot be stored on " + m.names(m.RecordStatus(name).Behind) + "; check the system disk there"
 	case !m.RecordDurable(name):
 		return "not all members have stored the VM record; see clusvcadm --sync " + name
 	case len(m.Services[name].DuplicateOn) > 1:

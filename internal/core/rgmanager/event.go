@@ -173,6 +173,8 @@ type (
 		Storage     cluster.Storage `json:",omitzero"`
 		// VMsUnknown is set if libvirtd did not respond. Running then has no information about VMs.
 		VMsUnknown bool `json:",omitempty"`
+		// OffVMs are the sorted VMs that the process table has ruled out instead. Protocol 15 ignores them.
+		OffVMs []string `json:",omitempty" since:"16"`
 	}
 
 	// Broken reports that a service has failed on the node where it should be running.
@@ -274,6 +276,7 @@ type FindResult struct {
 	Definition Definition
 	Error      string `json:",omitempty"` // why the node could not determine whether the service runs
 	Defined    bool   `json:"-"`          // libvirt has a definition; only the sender's daemon uses this
+	Unasked    bool   `json:"-"`          // the answer is from the process table; only the sender's daemon uses this
 	// Starting qualifies Running: libvirt is starting the domain, perhaps only to receive a migration.
 	Starting bool `json:",omitempty"`
 	// Emigrated is set if the VM's last run on the node ended with a migration that cmand did not make.
@@ -440,6 +443,7 @@ var eventTypes = []Event{
 	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, OutageAccepted{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
 	BusyChanged{}, HoldChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{}, DevicesReplaced{},
+	Unsaved{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

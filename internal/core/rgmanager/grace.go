@@ -12,7 +12,7 @@ import (
 
 // asker returns the member that asks about a victim.
 func (m *Manager) asker(id cluster.NodeID) cluster.NodeID {
-	if asker := m.node(id).Victim.Asker; m.node(asker).isMember() {
+	if asker := m.node(id).Victim.Asker; m.node(asker).works() {
 		return asker
 	}
 	return m.lowestMember()

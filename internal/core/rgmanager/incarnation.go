@@ -61,6 +61,7 @@ type answer interface {
 
 func (e Done) op() Op     { return e.Op }
 func (e Probed) op() Op   { return e.Op }
+func (e Unsaved) op() Op  { return e.Op }
 func (e Fenced) op() Op   { return e.Op }
 func (e Unfenced) op() Op { return e.Op }
 func (e Found) op() Op { // all services in one Find have the same incarnation
@@ -72,6 +73,7 @@ func (e Found) op() Op { // all services in one Find have the same incarnation
 
 func (e Done) bare() Event     { e.Op.Incarnation = 0; return e }
 func (e Probed) bare() Event   { e.Op.Incarnation = 0; return e }
+func (e Unsaved) bare() Event  { e.Op.Incarnation = 0; return e }
 func (e Fenced) bare() Event   { e.Op.Incarnation = 0; return e }
 func (e Unfenced) bare() Event { e.Op.Incarnation = 0; return e }
 func (e Found) bare() Event {

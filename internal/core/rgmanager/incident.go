@@ -42,7 +42,7 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: reason.New(whyEmigrated, s.name).String()}
 	}
 	if len(s.MayRun) > 0 {
-		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: cmp.Or(m.unmanagedCopy(s.MayRun), "it may still be running on "+m.names(s.MayRun))}
+		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: cmp.Or(m.unmanagedCopy(s.MayRun), m.whyUnlocated(s))}
 	}
 	return m.downIncident(s)
 }

@@ -119,7 +119,7 @@ func (m *Manager) vacate(s *service) {
 	ended := !s.MayRun.Has(id) // maintenance mode has not recovered it
 	mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !m.endsWithHost(s, id) && !ended
 	if mayMigrate && m.pinned(s, forShutdown) == unpinned {
-		if len(m.blockers(s, id)) > 0 {
+		if nowhereToGo := m.Stopping && m.protocol >= featureLeaverWaits; len(m.blockers(s, id)) > 0 && !nowhereToGo {
 			return // the VM may have been migrating to a node that must be fenced first
 		}
 		online := m.eligible()

@@ -93,6 +93,9 @@ func (n *node) isMember() bool {
 	return false
 }
 
+// works reports whether the node is a member whose events arrive, so that it can run timers and fence agents.
+func (n *node) works() bool { return n.isMember() && !n.Unsaved }
+
 // hasReported reports whether the node has reported which services it runs, and so can be queried again. This
 // includes a leaving node.
 func (n *node) hasReported() bool { return n.State == ready || n.Probed }
@@ -165,6 +168,9 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 		n.Policy, n.Until, n.BusyOver, n.HostShutdown = "", 0, false, false
 	}
 	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.hasReported(), 0
+	if n.Unsaved = n.Unsaved && to == leaving; !n.VMsUnknown {
+		n.OffVMs = nil
+	}
 	if !n.isMember() {
 		n.Health, n.DeviceLost, n.DeviceUnreported = health{}, false, false
 	}

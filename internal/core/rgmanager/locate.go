@@ -30,8 +30,9 @@ func (m *Manager) startOn(s *service, id cluster.NodeID) {
 // "search". A node that cannot be queried stays in MayRun, the set of nodes that may be running the service.
 func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j := s.Job
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
-	j.Phase, j.Awaiting, j.RunningOn, j.Unknown = p, ids, nil, nil
+	j.Phase = p
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.unseen(s, id) })
+	j.Awaiting, j.RunningOn, j.Unknown = ids, nil, nil
 	j.Emigrated, j.DiskUser, j.DeviceUsers = false, "", nil
 	for _, id := range []cluster.NodeID{j.Node, j.Target} {
 		if n := m.node(id); p == settling && n.isMember() && !m.hasReportedService(s, id) {
@@ -40,7 +41,8 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	}
 	op := m.opOf(s)
 	for _, id := range ids {
-		m.find(id, FindQuery{op, s.name, m.soughtDevices(s)}, j.Retry)
+		byProcess := m.mayJudgeByProcess(s, id)
+		m.find(id, FindQuery{op, s.name, m.soughtDevices(s), byProcess, byProcess && m.VMRecords[s.name].Version.IsZero()}, j.Retry)
 	}
 	if len(ids) == 0 {
 		m.laterFor(s, m.located)
@@ -208,7 +210,13 @@ func (m *Manager) find(id cluster.NodeID, q FindQuery, quiet bool) {
 		m.finds = map[cluster.NodeID]int{}
 	}
 	m.finds[id] = len(m.actions)
-	m.do(Find{On: id, Services: []FindQuery{q}, Quiet: quiet})
+	m.do(Find{On: id, Services: []FindQuery{q}, Silent: m.libvirtSilent(id), Quiet: quiet})
+}
+
+// libvirtSilent reports whether a node has said that its libvirtd does not respond.
+func (m *Manager) libvirtSilent(id cluster.NodeID) bool {
+	n := m.node(id)
+	return n.VMsUnknown || slices.ContainsFunc(n.Health.Problems, func(p cluster.Problem) bool { return p.Need.Kind == cluster.NeedLibvirt })
 }
 
 // found handles a node's report of whether it runs each of the services that it was asked about.

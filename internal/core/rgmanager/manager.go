@@ -232,6 +232,8 @@ func (m *Manager) apply(ev Event) {
 	case Probed:
 		m.probed(ev)
 		m.updateWatchdogs()
+	case Unsaved:
+		m.unsaved(ev)
 	case Broken:
 		m.broken(ev)
 	case UnexpectedState:
@@ -388,12 +390,15 @@ func (m *Manager) nodesAmong(list cluster.NodeIDs, is func(*node) bool) cluster.
 }
 
 // lowestMember returns the member with the lowest node ID, or 0 if there are no members. That member runs
-// the cluster's timers and logs the messages that concern no particular node.
+// the cluster's timers and logs the messages that concern no particular node. One that cannot send events comes last.
 func (m *Manager) lowestMember() cluster.NodeID {
 	for _, id := range m.nodeIDs() {
-		if m.node(id).isMember() {
+		if m.node(id).works() {
 			return id
 		}
+	}
+	if members := m.nodesWhere((*node).isMember); len(members) > 0 {
+		return members[0]
 	}
 	return 0
 }

@@ -33,7 +33,7 @@ func (m *Manager) migrateOn(s *service) {
 	m.warnOfCPU(s, j.Target)
 	s.PendingMigration = &pendingMigration{Op: m.opOf(s), From: j.Node, To: j.Target}
 	m.do(Migrate{Op: j.Op, On: j.Node, Service: s.name, To: j.Target, Within: m.evacuationLimit(m.node(j.Node)),
-		Force: !m.yieldsToBusy(s, j), Unthrottled: j.balances()})
+		Force: !m.yieldsToBusy(s, j), Unthrottled: j.balances(), WithoutUplink: m.restartsWithoutUplink(s)})
 }
 
 // pendingMigration is a migration whose result the source has not reported. Until the source reports or is

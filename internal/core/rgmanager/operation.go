@@ -56,7 +56,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 		}
 		m.noteStart(s, j.Node, ev.Error)
 		if ev.Error != "" {
-			m.noteFailedStart(s, ev.Lacking)
+			m.noteFailedStart(s, ev.Lacking || m.harmlessToRepeat(s))
 			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
 			m.disown(s, j.Node, cluster.Recoverable)
 			if j.Phase = cleaning; ev.Unstarted {
@@ -84,17 +84,19 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			return
 		}
 		s.Trials.StopUnreliable = ev.Error != "" && s.isTree() && (s.Trials.StopUnreliable || j.Phase == cleaning)
-		if ev.Error != "" {
+		switch {
+		case ev.Error != "" && m.staysMounted(s, ev.Failure):
+			m.restartInPlace(s)
+		case ev.Error != "":
 			m.stopFailed(s, ev.Error)
-			return
-		}
-		m.ruleOut(s, j.Node, stoppedThere)
-		if j.Phase == cleaning {
+		case j.Phase == cleaning:
+			m.ruleOut(s, j.Node, stoppedThere)
 			m.tryNext(s)
-			return
+		default:
+			m.ruleOut(s, j.Node, stoppedThere)
+			j.Phase = "" // the job no longer counts toward the node's limit on concurrent operations
+			m.afterStop(s)
 		}
-		j.Phase = "" // the job no longer counts toward the node's limit on concurrent operations
-		m.afterStop(s)
 	case migrating:
 		m.migrated(s, ev)
 	case convalescing:

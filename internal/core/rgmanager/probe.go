@@ -24,6 +24,18 @@ func (m *Manager) vmsOptional(n *node) bool {
 	return plainService && (!n.hasReported() || n.VMsUnknown)
 }
 
+// MayOmitVMs reports whether the members can continue if a node answers its Probe without libvirtd.
+func (m *Manager) MayOmitVMs(id cluster.NodeID) bool {
+	n := m.node(id)
+	return m.BypassesSickHosts() && (!n.hasReported() || n.VMsUnknown)
+}
+
+// Repeats reports whether an answer from the process table tells nothing new.
+func (m *Manager) Repeats(id cluster.NodeID, ev Probed) bool {
+	n := m.node(id)
+	return ev.VMsUnknown && n.VMsUnknown && slices.Equal(n.OffVMs, ev.OffVMs)
+}
+
 // awaitsLibvirt reports whether s is or contains a VM, and the node has not reported its VMs yet because its
 // libvirtd did not respond.
 func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
@@ -31,10 +43,30 @@ func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
 	return n != nil && n.VMsUnknown && s.hasGuest()
 }
 
+// unseen reports whether only a node's silent libvirtd can tell whether the node runs a service. The holder of a VM
+// record also needs libvirtd to tell whether it has newer state.
+func (m *Manager) unseen(s *service, id cluster.NodeID) bool {
+	if !m.awaitsLibvirt(s, id) {
+		return false
+	}
+	_, off := slices.BinarySearch(m.node(id).OffVMs, s.name)
+	return !off || !m.mayJudgeByProcess(s, id)
+}
+
+// mayJudgeByProcess reports whether a VM counts as off on a node that has no QEMU process for it. A migration that has
+// not ended could still create one.
+func (m *Manager) mayJudgeByProcess(s *service, id cluster.NodeID) bool {
+	return m.BypassesSickHosts() && s.conf.VM != nil && !s.mayBeMigrating() && m.holder(s.name) != id
+}
+
+func (s *service) mayBeMigrating() bool {
+	return s.PendingMigration != nil || s.Job != nil && (s.Job.Phase == migrating || s.Job.Phase == settling)
+}
+
 // hasReportedService reports whether a node has reported the state of a service, and so can be queried about it
 // again.
 func (m *Manager) hasReportedService(s *service, id cluster.NodeID) bool {
-	return m.node(id).hasReported() && !m.awaitsLibvirt(s, id)
+	return m.node(id).hasReported() && !m.unseen(s, id)
 }
 
 // probed handles a node's report of the services that it runs. The report is ignored for a service whose
@@ -53,7 +85,11 @@ func (m *Manager) probed(ev Probed) {
 	} else {
 		n.Probed = n.leaves()
 	}
+	n.OffVMs = nil
 	if n.VMsUnknown = ev.VMsUnknown; n.VMsUnknown { // one of the node's services may start libvirtd
+		if m.BypassesSickHosts() && len(ev.OffVMs) > 0 {
+			n.OffVMs = ev.OffVMs
+		}
 		n.Probe = m.nextOp()
 		m.do(Probe{Op: n.Probe, On: ev.Node})
 	}
@@ -73,13 +109,15 @@ func (m *Manager) probed(ev Probed) {
 			continue
 		}
 		_, runs := slices.BinarySearch(ev.Running, s.name)
-		if booted := n.Rebooted && (cameUp || libvirtCameUp); booted && !runs {
+		booted, expelled := n.Rebooted && (cameUp || libvirtCameUp), n.WasExpelled && s.conf.VM != nil
+		if (booted || expelled) && !runs {
 			m.recoverFailed(s, ev.Node)
 		}
 		m.applyProbe(s, ev.Node, runs)
 		m.updateDefinition(s, ev.Node, ev.Definitions[s.name])
 	}
 	if !ev.VMsUnknown {
+		n.WasExpelled = false
 		m.confirmMode(ev.Node)
 	}
 	if cameUp {

@@ -10,9 +10,14 @@ const (
 
 // The features of protocol 16.
 const (
-	featureSettles     = 16 // a VM whose migration has an unknown result is searched for until it is found, and never failed
-	featureMethodOrder = 16 // a round begins with the first fence method, and skips one that calls its running node off
-	featureSizes       = 16 // a <service> starts only where its devices have their full size
+	featureSettles      = 16 // a VM whose migration has an unknown result is searched for until it is found, and never failed
+	featureMethodOrder  = 16 // a round begins with the first fence method, and skips one that calls its running node off
+	featureSizes        = 16 // a <service> starts only where its devices have their full size
+	featureSickHosts    = 16 // a member with a silent libvirtd or an unwritable disk holds back only its own services
+	featureLeaverWaits  = 16 // a leaving node keeps its vote while a lost node may return
+	featureWriteProof   = 16 // the members prove a write before a disk move pauses its guest
+	featureFenceRetry   = 16 // a failed power method is repeated while fence_watchdog waits
+	featureServiceRetry = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -31,6 +36,9 @@ func (m *Manager) speak(protocol int) {
 // ComparesSizes reports whether all members support featureSizes.
 func (m *Manager) ComparesSizes() bool { return m.protocol >= featureSizes }
 
+// BypassesSickHosts reports whether all members support featureSickHosts.
+func (m *Manager) BypassesSickHosts() bool { return m.protocol >= featureSickHosts }
+
 // dropProtocol16 clears the state that protocol 15 cannot represent.
 func (m *Manager) dropProtocol16() {
 	for _, s := range m.Services {
@@ -38,5 +46,6 @@ func (m *Manager) dropProtocol16() {
 	}
 	for _, n := range m.allNodes {
 		n.Health.NodeHealth, n.SaysOff = n.Health.Protocol15(), nil
+		n.OffVMs, n.Unsaved, n.WasExpelled = nil, false, false
 	}
 }

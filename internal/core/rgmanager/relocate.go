@@ -97,3 +97,23 @@ func (m *Manager) giveUp(s *service, r cluster.Result) {
 	}
 	m.finish(s, r)
 }
+
+// staysMounted reports whether the requested move of a <service> has failed only to unmount a file system. That is then
+// mounted on its node and nowhere else, so the service can continue there.
+func (m *Manager) staysMounted(s *service, f *cluster.ResourceFailure) bool {
+	j := s.Job
+	moves := s.isTree() && j.Kind == relocate && j.Phase == stopping && m.requested(j) && slices.Equal(s.MayRun, cluster.NodeIDs{j.Node})
+	mayStart := m.ready().Has(j.Node) && !m.Locked && !m.inMaintenance() && m.dependencyMet(s) && !s.removed
+	unwanted := slices.ContainsFunc(s.Queue, Request.turnsOff)
+	return m.protocol >= featureServiceRetry && moves && mayStart && !unwanted && f.IsUnmount()
+}
+
+// restartInPlace starts such a service again. The job then ends like one that no other node could take.
+func (m *Manager) restartInPlace(s *service) {
+	j := s.Job
+	m.note(j.Node, "warning", "#70: Failed to relocate %s; restarting locally", s.name)
+	j.LastResort, j.Suspect, j.Phase = true, true, starting
+	m.transition(s, cluster.Starting)
+	s.Owner, s.Changed = j.Node, m.Now
+	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Devices: s.Trials.Devices, Sizes: s.Trials.Sizes, InPlace: true})
+}

@@ -11,8 +11,8 @@ import (
 // Replacement is a name that has led to the device Old, and now leads to New on all nodes of a service.
 type Replacement struct{ Path, Old, New string }
 
-// DevicesReplaced precedes an explicit enable, once the members have confirmed that they no longer have the old devices
-// and that nothing uses the new ones. For a VM, the sender has already changed the record. The manager answers with a
+// DevicesReplaced precedes an explicit enable, once the members have confirmed the new devices, and that nothing
+// uses them. For a VM, the sender has already changed the record. The manager answers with a
 // Reply.
 type DevicesReplaced struct {
 	ID      string
@@ -32,6 +32,12 @@ func (e DevicesReplaced) String() string {
 func (m *Manager) AtRest(name string) bool {
 	s := m.Services[name]
 	return s != nil && s.Job == nil && len(s.MayRun) == 0 && !s.Frozen
+}
+
+// AcceptsCopies reports whether an enable accepts new devices although the nodes still have the old ones.
+func (m *Manager) AcceptsCopies(name string) bool {
+	s := m.Services[name]
+	return s.isTree() && s.State == cluster.Disabled
 }
 
 // ServiceDevices returns the identities of the devices with the data of a <service>, by path. The caller must not
@@ -58,7 +64,7 @@ func (m *Manager) devicesReplaced(ev DevicesReplaced) {
 			continue // another request has been faster
 		}
 		m.addHistory(cluster.Entry{Service: s.name, What: "replace-disk", By: ev.By, From: ev.From,
-			Reason: fmt.Sprintf("%s is a new device (%s) on all nodes; no node has the former one (%s)", d.Path, d.New, d.Old)})
+			Reason: fmt.Sprintf("%s is a new device (%s) on all nodes; it replaces %s", d.Path, d.New, d.Old)})
 	}
 }
 

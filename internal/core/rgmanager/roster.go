@@ -73,6 +73,8 @@ func (m *Manager) missingRecords(id cluster.NodeID) (missing epoch.Missing) {
 func (m *Manager) OnlyRuns(id cluster.NodeID, found []string) bool {
 	waits := func(s *service) bool {
 		mayRun := s.State == cluster.Uninitialized && (slices.Contains(found, s.name) || len(s.MayRun.Without(id)) > 0)
+		rejoined := s.State == cluster.Recoverable && len(m.nodesAmong(s.MayRun.Without(id), (*node).isMember)) > 0
+		mayRun = mayRun || rejoined
 		return s.State != cluster.Started && s.State != cluster.Migrating && !mayRun && m.shouldRun(s)
 	}
 	return m.LeavesBehind(id) && !slices.ContainsFunc(m.order, waits)

@@ -5,13 +5,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A device or a link can return by itself, so with fault_timeout a start that has lacked one is repeated. Any other
-// failure needs an administrator, who may be working on the service's disk. As in RHCS, such a service stays stopped
-// until a request, or until a node joins or leaves.
+// A device, a link or another server can return by itself, so with fault_timeout a failed start is repeated. That has
+// two exceptions, unless a device or a link was lacking: an administrator has requested the start, or may be repairing
+// the service's exclusive disk. As in RHCS, such a service stays stopped until a request, or until a node joins or leaves.
 
 // failedStarts sorts the nodes by the result of their latest start of a <service>.
 type failedStarts struct {
-	Lacking cluster.NodeIDs `json:",omitempty"` // the start has lacked a device or a link
+	Lacking cluster.NodeIDs `json:",omitempty"` // the start may succeed later without a repair
 	Faulty  cluster.NodeIDs `json:",omitempty"` // the start has failed for another reason
 }
 
@@ -37,6 +37,12 @@ func (m *Manager) noteUnfitOwner(s *service, id cluster.NodeID) {
 	if m.sortsStarts(s) && m.fitness(s, id) >= placement.Lacking {
 		s.Starts.Lacking = s.Starts.Lacking.With(id)
 	}
+}
+
+// harmlessToRepeat reports whether any failed start of a job may be repeated.
+func (m *Manager) harmlessToRepeat(s *service) bool {
+	requested := s.Job.Request != nil || s.Job.FollowsRequest
+	return m.protocol >= featureServiceRetry && !requested && !s.conf.HasExclusiveDisk()
 }
 
 // noteFailedStart records why the start of a job has failed on its node.

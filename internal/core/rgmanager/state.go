@@ -133,6 +133,12 @@ type node struct {
 	// VMsUnknown is set if the node has reported only the services that contain no VM. It is only used
 	// while the node is ready or Probed is set.
 	VMsUnknown bool `json:",omitempty"`
+	// OffVMs is that field of such a node's latest Probed.
+	OffVMs []string `json:",omitempty" since:"16"`
+	// Unsaved is set while a joining node cannot store its epoch. It then sends no events but Unsaved.
+	Unsaved bool `json:",omitempty" since:"16"`
+	// WasExpelled is set from the return of an Expelled node until it has reported its VMs.
+	WasExpelled bool `json:",omitempty" since:"16"`
 	// Policy is the conf.Config.ShutdownPolicy that applies to the node's services while its host shuts
 	// down. If it is empty, the services are stopped. Until is the deadline for migrating them. Both are
 	// only used while the node is leaving, released or condemned.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/core/epoch"
+	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -16,13 +17,36 @@ import (
 // delay that a full or hung disk on another node causes.
 const catchUpTime = 30 * time.Second
 
+// returnAvertsStop returns the lost nodes that may return with their guests, if the staying nodes need them for quorum.
+func (m *Manager) returnAvertsStop() cluster.NodeIDs {
+	if m.protocol < featureLeaverWaits || m.Stopping || !m.anyNode((*node).leaves) {
+		return nil
+	}
+	staying, spared := m.nodesWhere((*node).mayStay), filter(m.nodeIDs(), m.Spares)
+	if len(staying) == 0 || m.quorateAlone(staying) || !m.quorateAlone(union(staying, spared)) {
+		return nil
+	}
+	return spared
+}
+
+// AwaitedByLeavers returns the lost nodes for whose return or fencing the leaving nodes keep their votes. Their own
+// services do not wait. The last host of a pair waits only for a peer that is known to be alive, and that could not
+// continue without it.
+func (m *Manager) AwaitedByLeavers() cluster.NodeIDs {
+	lastHost := m.protocol >= featureLeaverWaits && !m.anyNode((*node).mayStay) && m.anyNode(func(n *node) bool { return n.HostShutdown })
+	if !lastHost {
+		return m.returnAvertsStop()
+	}
+	return filter(m.nodeIDs(), func(id cluster.NodeID) bool { return m.Spares(id) && m.FenceWait(id).Cause == fencewait.Alive })
+}
+
 // mayExit reports whether a leaving node that runs no managed service may exit. It starts and ends the node's
 // wait for the VM records, and the withdrawal of a watchdog, to be stored.
 func (m *Manager) mayExit(id cluster.NodeID) bool {
 	n := m.node(id)
 	staying := m.nodesWhere(func(n *node) bool { return n.stays() && !n.DeviceUnreported })
 	continues := m.quorateAlone(staying)
-	if !continues && !m.clusterStopped() {
+	if !continues && (!m.clusterStopped() || len(m.AwaitedByLeavers()) > 0) {
 		n.CatchUpBy = 0
 		return false
 	}
@@ -31,12 +55,11 @@ func (m *Manager) mayExit(id cluster.NodeID) bool {
 			return false
 		}
 	}
-	if !continues {
-		n.CatchUpBy = 0
-		return true
-	}
 	behind := filter(staying, m.needsLeavers)
 	switch {
+	case !continues && (len(behind) == 0 || m.protocol < featureLeaverWaits):
+		n.CatchUpBy = 0
+		return true
 	case m.quorateAlone(filter(staying, func(id cluster.NodeID) bool { return !behind.Has(id) })):
 		return true
 	case n.CatchUpBy == 0:

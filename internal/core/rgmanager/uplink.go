@@ -68,3 +68,15 @@ func (n *node) reportedPortless(link string) *cluster.Problem {
 	}
 	return &n.Health.Problems[i]
 }
+
+// restartsWithoutUplink reports whether a VM that cannot migrate now would be shut down, and then start on a node that
+// lacks one of its uplinks.
+func (m *Manager) restartsWithoutUplink(s *service) bool {
+	owner := m.node(s.Owner)
+	connected := func(id cluster.NodeID) bool {
+		return m.startObstacle(s, id) == "" && !m.hasProblem(s, id, isLostUplink)
+	}
+	others := filter(m.eligible().Without(s.Owner), connected)
+	_, better := m.bestTarget(s, others, others)
+	return (owner.leaves() || owner.PendingEviction != nil) && !better
+}

@@ -168,7 +168,7 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 	m.mu.Lock()
 	m.checks++
 	number := m.checks
-	req.Pinned = m.pinned
+	req.Pinned, req.Overdue = m.pinned, m.overdue(req.VMs)
 	for id, n := range m.needs {
 		if n.hangs() {
 			req.Hung = append(req.Hung, id)
@@ -211,6 +211,24 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 		}
 	})
 	return report, err
+}
+
+// overdue returns readiness.Request.Overdue.
+func (m *Monitor) overdue(vms []conf.Service) map[string][]cluster.Need {
+	needs := map[string][]cluster.Need{}
+	for id, n := range m.needs {
+		for _, svc := range vms {
+			if n.problem != nil && svc.VM != nil && svc.VM.FaultTimeout > 0 && time.Since(n.since) >= svc.VM.FaultTimeout {
+				needs[svc.FullName()] = append(needs[svc.FullName()], id)
+			}
+		}
+	}
+	return needs
+}
+
+// abandons reports whether the VM has only CD images on a need, and does without them.
+func (v *vm) abandons(id cluster.Need) bool {
+	return slices.ContainsFunc(v.uses, func(t readiness.Target) bool { return t.Need == id && len(t.Abandoned) > 0 })
 }
 
 func (v *vm) beginsToFail(found readiness.Problems) bool {

@@ -29,6 +29,18 @@ func (m *Monitor) Gate(ctx context.Context, service string) *cluster.Problem {
 	return p
 }
 
+// AbandonedMedia returns the CD images of a VM that Gate disregards. A start must not touch them.
+func (m *Monitor) AbandonedMedia(service string) (images []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if v := m.vms[service]; v != nil {
+		for _, t := range v.uses {
+			images = append(images, t.Abandoned...)
+		}
+	}
+	return images
+}
+
 func (m *Monitor) probeStorage(ctx context.Context, service string) {
 	m.mu.Lock()
 	v := m.vms[service]
@@ -48,7 +60,7 @@ func (m *Monitor) storageOf(service string) (needs []*need) {
 	defer m.mu.Unlock()
 	if v := m.vms[service]; v != nil {
 		for _, t := range v.uses {
-			if n := m.needs[t.Need]; t.Need.Kind.IsStorage() && !slices.Contains(needs, n) {
+			if n := m.needs[t.Need]; t.Need.Kind.IsStorage() && len(t.Abandoned) == 0 && !slices.Contains(needs, n) {
 				needs = append(needs, n)
 			}
 		}

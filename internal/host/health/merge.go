@@ -46,8 +46,9 @@ func (m *Monitor) merge() cluster.NodeHealth {
 		}
 	}
 	for id, n := range m.needs {
-		if p := n.problem; p != nil {
-			affected[problemKey{id, p.Severity, p.Text, p.TreeText}] = slices.Clone(n.services)
+		needy := slices.DeleteFunc(slices.Clone(n.services), func(service string) bool { return m.vms[service].abandons(id) })
+		if p, wholeNode := n.problem, len(n.services) == 0; p != nil && (wholeNode || len(needy) > 0) {
+			affected[problemKey{id, p.Severity, p.Text, p.TreeText}] = needy
 		}
 	}
 	m.addWiring(&report)

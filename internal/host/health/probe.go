@@ -26,6 +26,7 @@ type need struct {
 	target   readiness.Target
 	services []string           // the VMs that use the need, sorted; empty if the whole node does
 	problem  *readiness.Problem // nil if the need is met
+	since    time.Time          // when the problem began
 	probed   chan struct{}      // closed after the first probe
 	wake     chan struct{}      // signaled to run the next probe immediately
 	stop     func()
@@ -141,10 +142,16 @@ func (m *Monitor) record(ctx context.Context, n *need, found *readiness.Problem)
 		return
 	}
 	m.update(ctx, func() {
+		if n.problem == nil {
+			n.since = time.Now()
+		}
 		if n.problem = found; found != nil {
 			for _, service := range n.services { // a hang or a dry run gives Monitor.rederive no time
 				m.due[service] = true
 				wait.Wake(m.wake)
+				if vm := m.vms[service].svc.VM; vm != nil && vm.FaultTimeout > 0 && n.target.Need.ReadOnly {
+					time.AfterFunc(vm.FaultTimeout, func() { m.Recheck(service) }) // its CD image may then count as deleted
+				}
 			}
 			return
 		}

@@ -39,6 +39,8 @@ type Options struct {
 	Note func(vm, text string)
 	// Starting is called before a VM is started or restored, and its result afterwards. It may be nil.
 	Starting func(vm string) (ended func())
+	// Running returns the QEMU processes of the named VMs, without asking libvirtd. If it is nil, SeenOff finds nothing.
+	Running func(names []string) (pids []int, err error)
 }
 
 // Host is the hypervisor of one node. It uses one libvirtd, or several if VMs have different
@@ -50,7 +52,9 @@ type Host struct {
 	node        string
 	runDir      string
 	residents   *residents
-	starting    func(vm string) (ended func()) // may be nil
+	starting    func(vm string) (ended func())      // may be nil
+	running     func(names []string) ([]int, error) // may be nil
+	starts      *startMarks
 	volumes     volumeState
 	fileCalls   gate     // allows one file access at a time per key; see onStorage
 	guests      sync.Map // []cluster.Guest by *conn, as last listed
@@ -92,9 +96,10 @@ type Host struct {
 // restarted. With o.RunDir, Open begins to clean up after the migrations of an earlier cmand.
 func Open(o Options) *Host {
 	h := newHost(o.URI)
-	h.node, h.runDir, h.starting = o.Node, o.RunDir, o.Starting
+	h.node, h.runDir, h.starting, h.running = o.Node, o.RunDir, o.Starting, o.Running
 	if o.RunDir != "" {
 		h.residents = openResidents(filepath.Join(o.RunDir, "residents"))
+		h.starts = openStartMarks(filepath.Join(o.RunDir, "starts"))
 	}
 	dialer := cmp.Or(o.SSH, new(ssh.Dialer))
 	h.dial = func(ctx context.Context, to ssh.Destination) (remote, error) {
@@ -119,8 +124,8 @@ func newHost(uri string) *Host {
 		uri = conf.DefaultURI
 	}
 	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {}, findReplicas: replicasOf,
-		residents: openResidents(""),
-		volumes:   volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
+		residents: openResidents(""), starts: openStartMarks(""),
+		volumes: volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
 }
 
 // Configure sets the managed VMs, so that List and Watch cover every libvirtd that may have one of them. If a
@@ -240,6 +245,7 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 			}
 		}
 	}
+	h.starts.listed(list)
 	h.files.setRevisions(ctx, list)
 	for name := range late {
 		if i, known := seen[name]; !known || !list[i].Running {
@@ -303,12 +309,23 @@ func (h *Host) leave(name string, returned <-chan answer[struct{}]) {
 	h.mu.Lock()
 	h.late[name]++
 	h.mu.Unlock()
+	answered := h.markStart(name)
 	go func() {
 		<-returned
+		answered()
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.late[name]--; h.late[name] == 0 {
 			delete(h.late, name)
 		}
 	}()
+}
+
+// markStart notes a call that may start the named VM, until `answered` is called.
+func (h *Host) markStart(name string) (answered func()) {
+	answered, err := h.starts.begin(name)
+	if err != nil {
+		h.noteOnce(name, "cannot note the start for the next cmand: "+err.Error())
+	}
+	return answered
 }

@@ -173,7 +173,10 @@ type checkedVM struct {
 func (h *Host) newGuard(ctx context.Context, here *conn, svc conf.Service, node string, vm checkedVM) (*guard, error) {
 	conditions, err := h.replicaCondition(ctx, here, svc.Name, node, vm.replicas)
 	if h.watchTarget != nil {
-		check := func(ctx context.Context) error { return h.watchTarget(ctx, svc.FullName(), node, vm.live) }
+		orders := cluster.OrdersOf(ctx) // the tunnel calls the check with a context of its own
+		check := func(ctx context.Context) error {
+			return h.watchTarget(cluster.WithOrders(ctx, orders), svc.FullName(), node, vm.live)
+		}
 		conditions = append(conditions, condition{subject: node, check: check, decisive: true})
 	}
 	return &guard{conditions: conditions, limits: h.limits}, err

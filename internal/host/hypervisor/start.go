@@ -143,7 +143,8 @@ func (h *Host) start(ctx context.Context, svc conf.Service, from source, definit
 	record := from.record
 	h.recordStop(svc.Name, "")   // clear the reason for the previous stop
 	h.validated.Delete(svc.Name) // a restarted libvirtd can reuse the domain's ID
-	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
+	leftOut := slices.Concat(record.File.Detached, record.Ejected)
+	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(leftOut, d.Image()) })
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices)+len(record.Ejected) > 0 {
 		from.xml = definition // startXML edits the text
 	}
@@ -187,6 +188,7 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 	if h.starting != nil {
 		defer h.starting(svc.Name)()
 	}
+	defer h.markStart(svc.Name)()
 	restored, begun, err := h.restore(ctx, own, svc, from)
 	if restored {
 		h.setClock(ctx, own, svc.Name)

@@ -41,25 +41,32 @@ func Scan(root string) Guests {
 	entries, _ := os.ReadDir(root + statusDir) // libvirt may not have run yet
 	for _, e := range entries {
 		if name, ok := strings.CutSuffix(e.Name(), ".xml"); ok {
-			g.byPID[lockHolder(filepath.Join(root, statusDir, name+".pid"))] = name
+			pid, _ := lockHolder(filepath.Join(root, statusDir, name+".pid"))
+			g.byPID[pid] = name
 		}
 	}
 	return g
 }
 
+// HoldsPIDFile reports whether a process has locked the PID file of a guest. It may not have become QEMU yet.
+func HoldsPIDFile(root, name string) bool {
+	_, locked := lockHolder(filepath.Join(root, statusDir, name+".pid"))
+	return locked
+}
+
 // lockHolder returns the process that has locked a PID file, or 0. QEMU holds that lock until it exits. The number
 // in a stale file may belong to an unrelated process, which must not be killed.
-func lockHolder(path string) int {
+func lockHolder(path string) (pid int, locked bool) {
 	f, err := os.Open(path)
 	if err != nil {
-		return 0
+		return 0, false
 	}
 	defer f.Close()
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	if unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) != nil || lock.Type == unix.F_UNLCK {
-		return 0
+		return 0, false
 	}
-	return int(lock.Pid)
+	return int(lock.Pid), true
 }
 
 // Identify reports whether a process is a QEMU, and returns the name of its guest if that is known. cmdline is the

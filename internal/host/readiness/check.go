@@ -289,8 +289,13 @@ func (c *vmCheck) use(targets ...Target) {
 	for _, t := range targets {
 		if i := slices.IndexFunc(c.uses, func(u Target) bool { return u.Need == t.Need }); i < 0 {
 			c.uses = append(c.uses, t)
-		} else if t.Locked {
-			c.uses[i].Locked = true
+		} else {
+			u := &c.uses[i]
+			if u.Locked = u.Locked || t.Locked; len(u.Abandoned) > 0 && len(t.Abandoned) > 0 {
+				u.Abandoned = append(u.Abandoned, t.Abandoned...)
+			} else {
+				u.Abandoned = nil
+			}
 		}
 	}
 }

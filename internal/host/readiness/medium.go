@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/mounts"
@@ -29,6 +31,34 @@ func (c *vmCheck) missingMedium(name, path string, r role) {
 	}
 	remedy := c.ejectCommand(r.drive) + " # on the VM's node; omit --live if the drive is empty or the VM is off"
 	c.add(n, r.missing, remedy, "%s %s %s", r.kind, path, Missing)
+}
+
+// brokenMedium reports whether the storage of a CD image hangs or fails, and if so records the problem. After
+// fault_timeout, a dispensable image counts as deleted, unless the guest has it open on this node.
+func (c *vmCheck) brokenMedium(ctx context.Context, name string, err error, r role) bool {
+	outage, broken := errors.AsType[*storage.Outage](err)
+	if !broken {
+		return false
+	}
+	target, p := outage.Target, storageProblem(outage.Target, outage)
+	if target.Need.ReadOnly {
+		p.Command = c.ejectCommand(r.drive) + " # on the VM's node, or repair the storage"
+	}
+	overdue := slices.Contains(c.req.Overdue[c.svc.FullName()], target.Need)
+	if overdue && r.dispensable && !c.targetsOnly && !c.mayHoldOpen(ctx, name) {
+		target.Abandoned = []string{name}
+		p.Need, p.Severity = cluster.Need{Kind: cluster.NeedMedium, Name: name}, cluster.Blocker
+		p.Text = fmt.Sprintf("%s %s counts as deleted, because %s", r.kind, name, p.Text)
+	}
+	c.use(target)
+	c.note(p)
+	return true
+}
+
+// mayHoldOpen reports whether the VM may be running on this node with an image in a drive.
+func (c *vmCheck) mayHoldOpen(ctx context.Context, image string) bool {
+	live, known := c.liveDocument(ctx)
+	return !known || live != nil && slices.ContainsFunc(live.Disks, func(d domxml.Disk) bool { return d.Image() == image })
 }
 
 func (c *vmCheck) ejectCommand(drive string) string {

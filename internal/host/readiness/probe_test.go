@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -64,7 +64,7 @@ func TestTargetsAndUnsharedDisks(t *testing.T) {
 	}
 	node.ImageStorage = nil
 	req.Hung = []cluster.Need{nfs}
-	if r := expect("with a hung mount", "[0:hung 1:hung 2:hung 3:unshared]"); r.Problems["vm:0"][0] != r.Problems["vm:1"][0] || !slices.Equal(r.Uses["vm:1"], uses["vm:1"]) {
+	if r := expect("with a hung mount", "[0:hung 1:hung 2:hung 3:unshared]"); r.Problems["vm:0"][0] != r.Problems["vm:1"][0] || !reflect.DeepEqual(r.Uses["vm:1"], uses["vm:1"]) {
 		t.Errorf("the VMs on one hung mount have %v and use %v", r.Problems, r.Uses)
 	}
 	req.Hung = nil

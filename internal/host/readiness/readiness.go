@@ -69,6 +69,8 @@ type Request struct {
 	// accessing them.
 	Hung    []cluster.Need `json:",omitempty"`
 	Timeout time.Duration
+	// Overdue lists, by VM, the objects whose probes have hung or failed for that VM's fault_timeout.
+	Overdue map[string][]cluster.Need `json:",omitempty"`
 }
 
 // Pinned returns the value of Request.Pinned for a configuration.

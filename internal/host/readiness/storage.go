@@ -123,6 +123,9 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 		return l
 	}
 	c.onStorage(ctx, func() { l = c.survey.Locate(ctx, d) })
+	if r.drive != "" && c.brokenMedium(ctx, name, l.Err, r) {
+		return l
+	}
 	c.use(l.Targets...)
 	for _, node := range c.req.MigrateTo[c.svc.FullName()] {
 		if err := c.survey.CheckReplicas(ctx, l, node); err != nil {

@@ -120,6 +120,9 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 			return fmt.Errorf("%w: %w", err, cluster.ErrUnstarted)
 		}
 	}
+	if cluster.OrdersOf(ctx).InPlace { // Resume would repeat the stop that has failed
+		return classify(ctx, p, h.runner.Start(ctx, p))
+	}
 	return classify(ctx, p, h.runner.Resume(ctx, p))
 }
 

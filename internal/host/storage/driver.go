@@ -35,7 +35,11 @@ type Target struct {
 	Path   string `json:",omitempty"` // the path or address that the probe accesses
 	// Locked is set if the disk is a shared logical volume on the target. LVM must read the target to release its lock.
 	Locked bool `json:",omitempty"`
+	// Abandoned lists the CD images on a broken target that the VM does without. It is empty if the VM needs the target.
+	Abandoned []string `json:",omitempty"`
 }
+
+func (t Target) same(o Target) bool { return t.Need == o.Need && t.Path == o.Path }
 
 // String names the target in a message.
 func (t Target) String() string {

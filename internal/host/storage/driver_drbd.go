@@ -94,7 +94,7 @@ type Replicas []Target
 func (r Replicas) String() string {
 	var names []string
 	for i, t := range r {
-		if slices.Index(r, t) == i {
+		if slices.IndexFunc(r, t.same) == i {
 			names = append(names, t.String())
 		}
 	}
@@ -137,7 +137,7 @@ func (r Replicas) each(ctx context.Context, check func(d drbd.Device, outage err
 		return Unreadable{fmt.Errorf("cannot check %s: %w", r, err)}
 	}
 	for i, t := range r {
-		if slices.Index(r, t) == i {
+		if slices.IndexFunc(r, t.same) == i {
 			err = errors.Join(err, check(judgeReplica(all, t)))
 		}
 	}

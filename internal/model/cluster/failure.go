@@ -1,6 +1,9 @@
 package cluster
 
-import "errors"
+import (
+	"errors"
+	"strings"
+)
 
 // ResourceFailure describes a failed operation on one resource of a service.
 type ResourceFailure struct {
@@ -10,6 +13,15 @@ type ResourceFailure struct {
 	Output    string `json:"output"`         // last output lines with secrets redacted, or why there is no output
 	Node      NodeID `json:"node,omitempty"` // the node on which the operation failed
 	At        int64  `json:"at,omitempty"`   // time of the failure, in milliseconds since the epoch
+}
+
+// IsUnmount reports whether the stop of a file system has failed. f may be nil.
+func (f *ResourceFailure) IsUnmount() bool {
+	if f == nil || f.Operation != "stop" {
+		return false
+	}
+	kind, _, _ := strings.Cut(f.Resource, ":")
+	return kind == "fs" || kind == "clusterfs" || kind == "netfs" || kind == "Filesystem"
 }
 
 // FailureOf returns the ResourceFailure that err carries. If err carries none, the failure is attributed

@@ -13,6 +13,8 @@ type Move struct {
 	FromLocal bool
 	// Hooks is set if the target has libvirt hooks, which may supply a missing object.
 	Hooks bool
+	// WithoutUplink is that field of Orders.
+	WithoutUplink bool
 }
 
 // Forbids reports whether a problem of the target rules the move out. It is the one test for every move of a
@@ -21,7 +23,7 @@ func (mv Move) Forbids(p *Problem) bool {
 	lacking := p.Need.Kind.MayBeOld() || !mv.Hooks
 	switch p.Severity {
 	case Hung, Failing:
-		return true
+		return !mv.WithoutUplink || p.Need.Kind != NeedUplink
 	case Blocker:
 		return lacking && !(mv.Live && p.LeftToLibvirt())
 	case StartBlocker:

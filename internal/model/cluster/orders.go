@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// Orders is what the cluster tells the resource agents about the start or stop of a <service>. It passes through the
-// resource tree in the context, because the calls of a stop were stored at the start.
+// Orders is what the cluster tells the agents about the start or stop of a <service>, or the hypervisor about
+// a migration. It passes through the resource tree in the context, because the calls of a stop were stored at the start.
 type Orders struct {
 	// Devices has the identity that each device must have before it is mounted, by path.
 	Devices map[string]string
@@ -16,6 +16,10 @@ type Orders struct {
 	Requested bool
 	// EndsUsers is set if the node is reset unless the stop succeeds. The stop may then end the users of a mount.
 	EndsUsers bool
+	// InPlace is set if the start follows a stop that could not unmount. It then keeps what is still there.
+	InPlace bool
+	// WithoutUplink lets a VM migrate to a node that lacks one of its uplinks, because it would otherwise restart there.
+	WithoutUplink bool
 }
 
 type ordersKey struct{}

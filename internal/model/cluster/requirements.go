@@ -60,7 +60,7 @@ func DifferentDevices(a, b string) bool { return a != b && a != "" && b != "" }
 
 // OtherDevice describes a name that does not lead to the device with a service's data.
 func OtherDevice(path, found, wanted string) string {
-	return path + " is another device (" + found + ") than the service's (" + wanted + "); use a name in /dev/disk/by-id"
+	return path + " is another device (" + found + ") than the service's (" + wanted + "); use a name in /dev/disk/by-id; if it is a copy on all nodes, disable and enable the service"
 }
 
 // SmallerDevice describes a device that a node sees at less than the size that a service has used, or returns "".

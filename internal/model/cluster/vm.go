@@ -14,6 +14,11 @@ type VM struct {
 	Revision uint64 `json:"-"`
 }
 
+// OffVM is a VM that has no QEMU process on a node, and that libvirt will not start there.
+type OffVM struct {
+	HasState bool // the node may have UEFI variables or a TPM of the VM
+}
+
 // VMEvent reports that the state of a VM changed on this node. It carries the new state.
 type VMEvent struct {
 	VM      VM

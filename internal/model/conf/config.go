@@ -213,6 +213,17 @@ type Service struct {
 // FullName returns the name prefixed with the type, such as vm:web.
 func (s Service) FullName() string { return s.Type + ":" + s.Name }
 
+// diskTypes are the resources, from RHCS and from OCF, that give one node a disk.
+var diskTypes = []string{"fs", "lvm", "drbd", "Filesystem", "LVM", "LVM-activate", "iscsi", "Raid1", "mdraid", "ZFS", "crypt", "rbd"}
+
+// HasExclusiveDisk reports whether the service has a disk that only one node may use.
+func (s Service) HasExclusiveDisk() bool {
+	return slices.ContainsFunc(s.Resources, func(claim string) bool {
+		kind, value, _ := strings.Cut(claim, ":")
+		return slices.Contains(diskTypes, kind) || strings.HasPrefix(value, "/dev/")
+	})
+}
+
 // VM holds the attributes of the vm resource agent (docs/dev/rhcs/rgmanager.md, "Virtual
 // machines: attributes").
 type VM struct {

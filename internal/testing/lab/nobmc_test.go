@@ -94,7 +94,7 @@ func testNoBMCFaults(t *testing.T, nodes int) {
 		defer p.spared(t, p.host1, p.guests[0])()
 		boots, cut := p.boots(t), time.Now()
 		must(t, p.host2.PowerOff())
-		awaitCheck(t, p.host1, "only its watchdog can fence it; the cluster waits at most until .*; if the node is off, fence_ack_manual")
+		awaitCheck(t, p.host1, "only its watchdog can fence it; the cluster waits until about .*; if the node is off, fence_ack_manual")
 		p.awaitFailover(t, cut, boots)
 
 		added, ack := writer{name: "added", share: p.share}, "fence_ack_manual "+p.host2.ClusterName()

@@ -25,6 +25,7 @@ import (
 // redfishBMCs serves Redfish on the addresses of the hosts' BMCs, with one self-signed certificate.
 type redfishBMCs struct {
 	certificate string       // in PEM
+	busy        atomic.Int32 // the number of power requests that are still to get a 503
 	rejected    atomic.Int32 // counts the requests with a wrong password
 }
 
@@ -75,6 +76,9 @@ func (b *redfishBMCs) service(h *Host) http.HandlerFunc {
 		case r.URL.Path == system:
 			state := map[string]string{"power:0": "Off", "power:1": "On"}[chassis("get power")]
 			fmt.Fprintf(w, `{"UUID": %q, "PowerState": %q, "Actions": {"#ComputerSystem.Reset": {"target": %q}}}`, systemUUID(h), state, reset)
+		case r.URL.Path == reset && b.busy.Load() > 0:
+			b.busy.Add(-1)
+			http.Error(w, "{}", http.StatusServiceUnavailable)
 		case r.URL.Path == reset && r.Method == http.MethodPost && request != "":
 			chassis(request)
 			w.WriteHeader(http.StatusNoContent)
@@ -127,6 +131,19 @@ func TestRedfish(t *testing.T) {
 		p.setPorts(t, false, true, host2)
 		awaitCheck(t, host1, "its fence device reports it on")
 		measured(t, "hang to first write", hung, p.guests[0].awaitWrite(t, witnessDeadline, time.Now(), nil).at)
+		p.setPorts(t, true, true, host2)
+		p.awaitPowerOn(t, host2, hung)
+	})
+	p.step(t, "a BMC that is busy once", func(t *testing.T) {
+		p.place(t, host2, p.guests...)
+		bmcs.busy.Store(1)
+		hung := time.Now()
+		p.setPorts(t, false, true, host2)
+		awaitCheck(t, host1, "its fence device reports it on")
+		measured(t, "hang to first write", hung, p.guests[0].awaitWrite(t, witnessDeadline, time.Now(), nil).at)
+		if bmcs.busy.Load() > 0 || logged(t, host1, "cmand.log", "agent fence_watchdog result: success") > 0 {
+			t.Error("the BMC has refused nothing, or the guest has waited for the watchdog")
+		}
 		p.setPorts(t, true, true, host2)
 		p.awaitPowerOn(t, host2, hung)
 	})

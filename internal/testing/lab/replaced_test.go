@@ -86,9 +86,10 @@ func TestReplacedServiceVolume(t *testing.T) {
 	for _, h := range p.Hosts {
 		assignName(t, h, "clone")
 	}
-	wantFailure(t, p.host1, typed("clusvcadm -e app"), "mpathc is another device")
+	assignName(t, p.host2, "former")
+	wantFailure(t, p.host1, typed("clusvcadm -e app -m "+p.host1.ClusterName()+" && clusvcadm -r app"), "mpathc is another device")
 	shell(t, p.host1, "clusvcadm -d app")
-	former.remove(t)
+	assignName(t, p.host2, "clone") // the former LUN stays
 	shell(t, p.host1, "clusvcadm --dry-run -e app && clusvcadm -e app && clusvcadm -r app")
 	p.awaitApp(t, p.host2)
 	wantOutput(t, p.host2, "clustat --history app; clusvcadm -d app", "replace-disk", "clone.img")

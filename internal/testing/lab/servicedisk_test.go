@@ -106,7 +106,12 @@ func TestServiceDisk(t *testing.T) {
 		assignName(t, p.host2, "spare")
 	})
 	p.step(t, "a shell in the directory", func(t *testing.T) {
-		wantFailure(t, p.host1, inDirectory+" && cd / && clusvcadm -r app", "service failed")
+		wantFailure(t, p.host1, inDirectory+" && cd / && clusvcadm -r app", "running on original owner")
+		wantOutput(t, p.host1, "[ -e /run/app ] && clustat --history app", "is still mounted", "sleep")
+		p.awaitApp(t, p.host1)
+		wantFailure(t, p.host1, "clusvcadm --drain "+p.host1.ClusterName(), "is still mounted")
+		shell(t, p.host1, "[ -e /run/app ] && clusvcadm --undrain "+p.host1.ClusterName())
+		wantFailure(t, p.host1, "clusvcadm -s app")
 		for end := time.Now().Add(prereq.ByTier(0, 100*time.Second)); time.Now().Before(end) && p.host1.On(); {
 			time.Sleep(time.Second)
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
+	"slices"
 
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/core/local"
@@ -15,7 +16,9 @@ import (
 // checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I30, and
 // remember what they need for that.
 type checks struct {
-	broken error // the first invariant that was broken
+	broken error // the first invariant that was broken, unless it was tolerated
+	// tolerated has the first failure of each kind that has not ended the run. It is nil if every failure ends it.
+	tolerated map[string]error
 
 	exits         map[member]cluster.Reason // how a life of a cmand ended
 	activeConfigs map[int]string            // texts of cluster.conf, by version
@@ -77,11 +80,19 @@ func newChecks() checks {
 		guests: guests{waitingSince: map[rgmanager.Op]int64{}, poweredOff: map[string]bool{}}}
 }
 
+// safetyChecks guard against a second copy, lost data and a needless power-off.
+var safetyChecks = []string{"I1", "I2", "I3", "I4", "I5", "I13", "I17", "I19", "I20", "I26", "I27", "I31", "I33"}
+
 func (s *Sim) fail(invariant, format string, args ...any) {
-	if s.broken == nil {
-		s.broken = fmt.Errorf("%s at %d ms: %s", invariant, s.now, fmt.Sprintf(format, args...))
-		s.trace(0, "%v", s.broken)
+	if s.broken != nil || s.tolerated[invariant] != nil {
+		return
 	}
+	err := fmt.Errorf("%s at %d ms: %s", invariant, s.now, fmt.Sprintf(format, args...))
+	if s.trace(0, "%v", err); s.tolerated != nil && !slices.Contains(safetyChecks, invariant) {
+		s.tolerated[invariant] = err
+		return
+	}
+	s.broken = err
 }
 
 // configured checks a configuration that is in force on a node: I5.

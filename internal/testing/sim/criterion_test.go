@@ -15,7 +15,7 @@ import (
 
 var ledgerFile = flag.String("criterion", "", "run or resume the release criterion that this file records")
 
-// criterion is a fixed amount of simulation: a search, and a confirmation after its fixes.
+// criterion is a fixed amount of simulation: a search for failures of safety, and a confirmation after their fixes.
 type criterion struct {
 	batch                []scheduleGenerator // each runs as many schedules as its share
 	search, confirmation int                 // numbers of batches
@@ -97,11 +97,14 @@ func (c criterion) runBatch(r *seedRound) {
 	var mu sync.Mutex
 	for _, g := range c.batch {
 		eachSeed(r.FirstSeed+r.Short+r.Full, g.share, func(seed uint64) bool {
-			s, err := g.schedule(seed).play(nil)
+			s, err := g.search(seed).play(nil)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
 				r.Failures = append(r.Failures, failedSeed{Generator: g.name, Seed: seed, Verdict: firstLine(err)})
+			}
+			for check := range s.tolerated {
+				r.Others[check]++
 			}
 			if onDefaults(g.name) {
 				r.countExemptions(s.usage)
@@ -118,14 +121,11 @@ func (c criterion) runBatch(r *seedRound) {
 	r.CPUSeconds += (cpuTime() - began).Round(time.Second).Seconds()
 }
 
-// replay returns the recorded failures that still occur, except those that their note excuses.
+// replay returns the recorded failures that still occur.
 func (c criterion) replay(recorded []failedSeed) (open []failedSeed) {
 	for _, f := range recorded {
-		err := c.schedule(f).Run(nil)
-		if err == nil {
-			continue
-		}
-		if f.Verdict = firstLine(err); f.Note == "" || f.blocksRelease() {
+		if err := c.schedule(f).Run(nil); err != nil {
+			f.Verdict = firstLine(err)
 			open = append(open, f)
 		}
 	}
@@ -133,19 +133,11 @@ func (c criterion) replay(recorded []failedSeed) (open []failedSeed) {
 }
 
 func (c criterion) schedule(f failedSeed) *Schedule {
-	return c.batch[slices.IndexFunc(c.batch, func(g scheduleGenerator) bool { return g.name == f.Generator })].schedule(f.Seed)
+	return c.batch[slices.IndexFunc(c.batch, func(g scheduleGenerator) bool { return g.name == f.Generator })].search(f.Seed)
 }
 
 func onDefaults(generator string) bool {
 	return generator == shortDefaults || generator == fullDefaults || generator == withoutBMCs
-}
-
-// safetyChecks guard against a second copy, lost data and a needless power-off.
-var safetyChecks = []string{"I1", "I2", "I3", "I4", "I5", "I13", "I17", "I19", "I20", "I26", "I27", "panic"}
-
-func (f failedSeed) blocksRelease() bool {
-	check, _, _ := strings.Cut(f.Verdict, " ")
-	return onDefaults(f.Generator) && slices.Contains(safetyChecks, check)
 }
 
 // firstLine returns a verdict without the stack of a panic.

@@ -8,43 +8,43 @@ import (
 	"time"
 )
 
-// A rerun, a change of the code and a note do not get a safety failure past the criterion. Only its fix does.
+// Neither a rerun, nor a change of the code, nor an earlier failure of another kind gets a safety failure past the
+// criterion. Only its fix does.
 func TestCriterionKeepsItsFailures(t *testing.T) {
 	file, broken, interruption := filepath.Join(t.TempDir(), "ledger.json"), "I1", errors.New("interrupted")
 	unlucky := newRound(0, "first", 0).FirstSeed + 1
 	schedule := func(seed uint64) *Schedule {
 		p := &Schedule{Seed: seed, settings: defaultSettings(2, 1, "/witness")}
-		if p.add(0, "brief"); seed == unlucky && broken != "" {
-			p.observe = func(s *Sim) { s.fail(broken, "planted") }
+		if p.add(0, "brief"); seed == unlucky {
+			p.observe = func(s *Sim) {
+				s.fail("I10", "planted")
+				s.after(10_000, func() { s.fail(broken, "planted") })
+			}
 		}
 		return p
 	}
 	c := criterion{batch: []scheduleGenerator{{name: shortDefaults, schedule: schedule, share: 1}}, search: 3, confirmation: 1, cpuLimit: time.Hour,
 		save: func(l *ledger) error { return errors.Join(l.save(file), interruption) }}
-	run := func(code, note string, wantOpen, wantRounds int) *ledger {
+	run := func(code string, wantOpen, wantRounds int) *ledger {
 		t.Helper()
 		l, err := loadLedger(file)
 		if err != nil {
 			t.Fatal(err)
-		}
-		if note != "" {
-			l.Rounds[0].Failures[0].Note = note
 		}
 		if open, err := c.run(l, code); !errors.Is(err, interruption) || len(open) != wantOpen || len(l.Rounds) != wantRounds {
 			t.Fatalf("%d failures are open after %d rounds (%v); want %d and %d", len(open), len(l.Rounds), err, wantOpen, wantRounds)
 		}
 		return l
 	}
-	run("first", "", 0, 1)
+	run("first", 0, 1)
 	interruption = nil
-	run("second", "", 1, 1)
-	run("third", "harmless", 1, 1)
-	broken = "I10"
-	run("third", "", 1, 1)
-	run("third", "harmless", 0, 2)
-	broken = ""
-	if l := run("fourth", "", 0, 2); l.Rounds[0].Short != 3 || l.Rounds[1].Short != 1 || l.Rounds[1].Code != "third" {
-		t.Errorf("the rounds are %v; want each schedule once", l.Rounds)
+	run("second", 1, 1)
+	run("third", 1, 1)
+	broken = "I15"
+	run("fourth", 0, 2)
+	l := run("fifth", 0, 2)
+	if first := l.Rounds[0]; first.Short != 3 || first.Others["I10"] != 1 || l.Rounds[1].Short != 1 || l.Rounds[1].Code != "fourth" {
+		t.Errorf("the rounds are %v; want each schedule once, and one failure of I10", l.Rounds)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// A wait for fencing must end by the earliest deadline that any status has shown. It ends when the victim is fenced or
+// An undisturbed wait for fencing must end by the earliest time that any status has shown. It ends when the victim is fenced or
 // back, an agent other than fence_watchdog runs, or the status reports why fencing fails. A fault, and any other
 // change of the members or of cluster.conf, cancels the deadline.
 
@@ -22,7 +22,7 @@ const (
 	slowInquiry   = 30_000 // precedes a round at startup, when the status no longer shows a wait
 )
 
-var shownDeadline = regexp.MustCompile(`waits at most until (\S+);`)
+var shownDeadline = regexp.MustCompile(`waits until about (\S+);`)
 
 // shownWait is a deadline, and the circumstances in which a process has shown it.
 type shownWait struct {
@@ -90,14 +90,15 @@ func timeUntil(now time.Time, clock string) time.Duration {
 	return t.Sub(now) - t.Sub(now).Round(24*time.Hour)
 }
 
-// hasStalledPeer reports whether a cmand in the ring is stopped, or holds its events back for a write to its disk.
+// hasStalledPeer reports whether a cmand in the ring is stopped or slowed down, or holds its events back for a write to
+// its disk.
 func (p *process) hasStalledPeer(h *host) bool {
 	persists := func(o *op) bool { _, ok := o.task.Action.(local.Persist); return ok }
 	if h.ring != p.h.ring || h.proc == nil {
 		return false
 	}
 	cannotWrite := h.How("epoch", "") != simhost.Works || h.How("store", "") != simhost.Works
-	return cannotWrite || h.proc.stalledUntil+1000 > h.s.now || slices.ContainsFunc(h.proc.tasks, persists)
+	return cannotWrite || h.Muted() || h.hangs+1000 > h.s.now || h.proc.stalledUntil+1000 > h.s.now || slices.ContainsFunc(h.proc.tasks, persists)
 }
 
 // endShownWaits ends the waits for the victim of an agent that acts.

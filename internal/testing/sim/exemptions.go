@@ -499,12 +499,12 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "exit-after-failed-write", from: []check{i20Exit},
-		reason: "A cmand that cannot store its epoch or cluster.conf sends no events. It exits if another member needs them to start a service.",
+		reason: "A cmand that cannot store its epoch or cluster.conf sends no events. It exits if it cannot step aside, and another member needs them to start a service.",
 		ends:   "when the system disk works",
 		applies: func(_ *Sim, c subject) bool {
 			fails := c.host.How("epoch", "") != simhost.Works || c.host.How("store", "") != simhost.Works
 			core := c.process.core
-			return fails && (core.Manager() == nil || len(core.Members()) > 1 && !core.OnlyRuns())
+			return fails && (core.Manager() == nil || len(core.Members()) > 1 && !core.OnlyRuns() && !core.Manager().MayBypass(c.host.ID))
 		},
 	}, {
 		name: "left-unheard", from: []check{i17Destroyed, i20Harm},

@@ -57,6 +57,8 @@ func (s *Sim) do(c scenario.Command) {
 		s.planned.promised = true
 	case "runs":
 		s.checkRuns(o.svc)
+	case "patient":
+		s.patient = true
 	case "brief":
 		s.endsWhenWhole = true
 	case "reboots":

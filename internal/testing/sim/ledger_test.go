@@ -30,26 +30,28 @@ type seedRound struct {
 	Full       uint64  `json:"full"`
 	CPUSeconds float64 `json:"cpu_seconds"`
 	// These count schedules on the defaults, by exemption.
-	Excused  map[string]int `json:"excused_a_violation"`
-	Skipped  map[string]int `json:"skipped_a_check"`
+	Excused map[string]int `json:"excused_a_violation"`
+	Skipped map[string]int `json:"skipped_a_check"`
+	// Failures are those of the safetyChecks. Others counts the schedules in which another check has failed, by check.
 	Failures []failedSeed   `json:"failures"`
+	Others   map[string]int `json:"other_failures"`
 }
 
 type failedSeed struct {
 	Generator string `json:"generator"`
 	Seed      uint64 `json:"seed"`
 	Verdict   string `json:"verdict"`
-	Note      string `json:"note,omitempty"` // why a failure that still occurs is accepted
 }
 
 func newRound(number int, code string, batches int) *seedRound {
 	sum := sha256.Sum256(fmt.Append(nil, number, code))
-	return &seedRound{Code: code, FirstSeed: uint64(binary.BigEndian.Uint32(sum[:])), Planned: batches, Excused: map[string]int{}, Skipped: map[string]int{}}
+	return &seedRound{Code: code, FirstSeed: uint64(binary.BigEndian.Uint32(sum[:])), Planned: batches, Excused: map[string]int{}, Skipped: map[string]int{},
+		Others: map[string]int{}}
 }
 
 func (r *seedRound) String() string {
-	return fmt.Sprintf("%d of %d batches in %.2f CPU hours: %d short and %d full schedules, %d failed",
-		r.Batches, r.Planned, r.CPUSeconds/3600, r.Short, r.Full, len(r.Failures))
+	return fmt.Sprintf("%d of %d batches in %.2f CPU hours: %d short and %d full schedules, %d unsafe; other failures: %s",
+		r.Batches, r.Planned, r.CPUSeconds/3600, r.Short, r.Full, len(r.Failures), byKind(r.Others))
 }
 
 // countExemptions adds the usage of one schedule.

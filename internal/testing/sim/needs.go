@@ -172,6 +172,9 @@ func (p *process) Gate(ctx context.Context, service string) *cluster.Problem {
 	return &cluster.Problem{Severity: cluster.Hung, Text: "the storage does not respond"}
 }
 
+// AbandonedMedia implements daemon.Health. The simulated guests have no CD drive.
+func (p *process) AbandonedMedia(string) []string { return nil }
+
 // CheckNow implements daemon.Health.
 func (p *process) CheckNow(ctx context.Context, _ string, nodes cluster.NodeIDs, _ string) map[cluster.NodeID]cluster.NodeHealth {
 	reports := map[cluster.NodeID]cluster.NodeHealth{}
@@ -228,7 +231,7 @@ func (b blockable) Migrate(ctx context.Context, svc conf.Service, node string, p
 	here, err := b.Hypervisor.Migrate(ctx, svc, node, progress)
 	if !ran && to.Runs[svc.FullName()] != nil {
 		b.s.noteRunEnded(location{svc.FullName(), b.ID})
-		b.s.checkArrival(to, svc.FullName())
+		b.s.checkArrival(b.s.host(b.ID), to, svc.FullName())
 	}
 	return here, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
+	epochs "fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -190,12 +191,13 @@ func (s *Sim) checkHold(p *process, a rgmanager.Migrate) {
 	}
 }
 
-// checkDurable checks that the record on which a guest may resume is on the disk of every node in the owner's view.
-// Otherwise a power cut of all nodes at this moment could lose the guest's next write.
+// checkDurable checks that the record on which a guest may resume is on the disk of every node in the owner's view
+// that could continue without the others. Otherwise a power cut of all nodes at this moment could lose the guest's next write.
 func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 	if a.Durable.IsZero() {
 		return
 	}
+	var lacking cluster.NodeIDs
 	for _, h := range s.hosts {
 		if lostSince := h.diskReplaced && s.overwritten[a.Durable.Hash]; lostSince { // it had stored the record
 			continue
@@ -204,9 +206,25 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 		m := p.core.Manager()
 		mayTakeOver := m.Online().Has(h.ID) || s.set.twoNode && m.MustBeFenced(h.ID)
 		if older := !c.Version.IsZero() && c.Version.Compare(a.Durable) < 0 && c.Version.Hash != a.Durable.Hash; older && mayTakeOver {
-			s.fail("I19", "%s may resume on node %d before node %d has stored its record", a.Service, p.h.ID, h.ID)
+			lacking = lacking.With(h.ID)
 		}
 	}
+	if slices.ContainsFunc(lacking, func(id cluster.NodeID) bool { return s.couldContinue(p, s.host(id), lacking) }) {
+		s.fail("I19", "%s may resume on node %d before the nodes %v have stored its record", a.Service, p.h.ID, lacking)
+	}
+}
+
+// couldContinue reports whether a host that lacks a record could be in a later quorum in which no node has it.
+func (s *Sim) couldContinue(p *process, h *host, lacking cluster.NodeIDs) bool {
+	c := p.core.Conf()
+	switch {
+	case s.set.hasWitness():
+		return s.witnessAccepts(h)
+	case c.QuorumDisk != nil:
+		return s.quorumDevice.epochStamp.Needed() <= h.disk.record.Latest() && h.disk.record.Roster.Of(h.ID) == epochs.Complete
+	}
+	absent := slices.DeleteFunc(slices.Clone(s.set.nodes), p.core.Manager().Online().Has)
+	return c.DisjointQuorums() || 2*c.VotesOf(slices.Concat(lacking, absent)) >= c.VotesOf(s.set.nodes)
 }
 
 // checkImageAtStart checks I19 after disk moves: a VM starts on an image that has its last write. The image's name

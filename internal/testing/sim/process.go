@@ -25,13 +25,14 @@ type process struct {
 	core    *local.Core
 	records *vmrecord.Store
 
-	inbox        []func() []local.Effect // not looked at yet
-	woken        bool                    // a look is scheduled
-	stalledUntil int64                   // SIGSTOP
-	timerAt      int64                   // the next tick; 0: none is scheduled
-	crashAfter   int                     // crash before the n-th effect; 0: never
-	cut          bool                    // and its host's power with it
-	dead         bool
+	inbox           []func() []local.Effect // not looked at yet
+	woken           bool                    // a look is scheduled
+	stalledUntil    int64                   // SIGSTOP
+	timerAt         int64                   // the next tick; 0: none is scheduled
+	crashAfter      int                     // crash before the n-th effect; 0: never
+	cut             bool                    // and its host's power with it
+	dead            bool
+	shutsDownAtExit bool // it fails while its host shuts down, and shuts the guests down first
 
 	joined               bool                     // the ring has ordered its join, or will
 	members              []member                 // of the view before
@@ -360,6 +361,9 @@ func (p *process) end(err error) {
 		for i := range p.core.Conf().Services {
 			if !p.core.Disarmed() && !p.core.KeepsAtExit(s.time(), err) {
 				p.destroyAtExit(p.core.Conf().Services[i].FullName(), err)
+			} else if !p.core.Disarmed() && p.core.HostShutsDown() && p.core.Conf().Services[i].VM != nil {
+				p.shutsDownAtExit = true
+				h.Stop(p.core.Conf().Services[i].FullName())
 			}
 		}
 		if _, apart := errors.AsType[*replica.ReleaseError](err); !apart { // else systemd does not try again

@@ -57,7 +57,7 @@ func (s *Sim) ask(h *host, w *request, event func(id string) rgmanager.Event) {
 		if ok {
 			w.at, w.from = s.now, h.ID
 			p.asked[id], s.requests.byID[id] = w, w
-			if patient := s.faultsOff || s.rolling.homes != nil; !patient && h.rng.IntN(2) == 0 {
+			if patient := s.faultsOff || s.patient || s.rolling.homes != nil; !patient && h.rng.IntN(2) == 0 {
 				s.after(between(h.rng, 0, pick[int64](h.rng, 20, 5000, 20_000)), func() { s.giveUp(p, id) })
 			}
 		}

@@ -18,6 +18,9 @@ type Schedule struct {
 	settings settings
 	taken    func(p *process, d cluster.Delivery) // Sim.taken
 	observe  func(*Sim)                           // is called before the run begins, and must not change it; may be nil
+	// safetyOnly lets the run continue past every failure but those of the safetyChecks.
+	safetyOnly bool
+	quietTPMs  bool // the guests write to their TPMs only on command
 }
 
 // Command is a scenario's command at a time, milliseconds after the beginning.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"flag"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,13 +23,14 @@ import (
 const few = 1456
 
 var (
-	seeds = flag.Uint64("seeds", few, "number of schedules, divided among the generators by their shares")
-	from  = flag.Uint64("from", 1, "first seed of each generator")
-	limit = flag.Duration("limit", 0, "time limit, divided among the generators by their shares; 0: none")
-	stop  = flag.Int("stop", 10, "end after this many failures")
-	show  = flag.Uint64("show", 0, "only trace the schedule of this seed; select the generator with -run TestSchedules/NAME")
-	play  = flag.String("play", "", "only trace the schedule in this file")
-	hash  = flag.Uint64("hash", 0, "only print the trace hash of this many seeds of each generator")
+	seeds  = flag.Uint64("seeds", few, "number of schedules, divided among the generators by their shares")
+	from   = flag.Uint64("from", 1, "first seed of each generator")
+	limit  = flag.Duration("limit", 0, "time limit, divided among the generators by their shares; 0: none")
+	stop   = flag.Int("stop", 10, "end after this many failures")
+	safety = flag.Bool("safety", false, "fail only for safety; continue past other failures, and count them by kind")
+	show   = flag.Uint64("show", 0, "only trace the schedule of this seed; select the generator with -run TestSchedules/NAME")
+	play   = flag.String("play", "", "only trace the schedule in this file")
+	hash   = flag.Uint64("hash", 0, "only print the trace hash of this many seeds of each generator")
 )
 
 // TestSchedules checks the invariants in random schedules, with one subtest per generator.
@@ -37,9 +40,11 @@ func TestSchedules(t *testing.T) {
 	case *ledgerFile != "":
 		runCriterion(t)
 	case *play != "":
-		printTrace(t, read(t, *play))
+		p := read(t, *play)
+		p.safetyOnly = *safety
+		printTrace(t, p)
 	case *show > 0:
-		eachGenerator(t, func(t *testing.T, g scheduleGenerator) { printTrace(t, g.schedule(*show)) })
+		eachGenerator(t, func(t *testing.T, g scheduleGenerator) { printTrace(t, g.selected(*show)) })
 	case *hash > 0:
 		total := sha256.New()
 		eachGenerator(t, func(_ *testing.T, g scheduleGenerator) {
@@ -59,8 +64,33 @@ func TestSchedules(t *testing.T) {
 			checkExemptionsReached(t, c.usage)
 			c.starts.checkEnforced(t)
 		}
-		t.Log(progress(c.done, c.failed, c.begin))
+		if t.Log(progress(c.done, c.failed, c.begin)); *safety {
+			t.Log("other failures:", byKind(c.others))
+		}
 	}
+}
+
+// search returns a schedule that only a failure of safety ends.
+func (g scheduleGenerator) search(seed uint64) *Schedule {
+	p := g.schedule(seed)
+	p.safetyOnly = true
+	return p
+}
+
+// selected returns the schedule that -safety selects.
+func (g scheduleGenerator) selected(seed uint64) *Schedule {
+	if *safety {
+		return g.search(seed)
+	}
+	return g.schedule(seed)
+}
+
+func byKind(counts map[string]int) string {
+	var kinds []string
+	for _, check := range sorted(counts) {
+		kinds = append(kinds, fmt.Sprint(check, " ", counts[check]))
+	}
+	return cmp.Or(strings.Join(kinds, ", "), "none")
 }
 
 func eachGenerator(t *testing.T, f func(*testing.T, scheduleGenerator)) {
@@ -106,12 +136,13 @@ type campaign struct {
 
 	mu           sync.Mutex
 	done, failed int
+	others       map[string]int // the schedules with a tolerated failure, by check
 	usage        usage
 	starts       startsByQuorum
 }
 
 func newCampaign() *campaign {
-	return &campaign{begin: time.Now(), usage: usage{}, starts: startsByQuorum{}}
+	return &campaign{begin: time.Now(), others: map[string]int{}, usage: usage{}, starts: startsByQuorum{}}
 }
 
 // simulate runs the generator's share of -seeds, for at most its share of -limit.
@@ -123,10 +154,13 @@ func (c *campaign) simulate(t *testing.T, g scheduleGenerator) {
 	doneBefore, failedBefore := c.done, c.failed
 	unreached := &situations{patterns: slices.Clone(g.reaches)}
 	eachSeed(*from, g.portion(shortened(*seeds)), func(seed uint64) bool {
-		s, err := g.schedule(seed).play(unreached.tracer())
+		s, err := g.selected(seed).play(unreached.tracer())
 		if err != nil {
-			t.Errorf("%s seed %d after %v: %v\nreproduce: go test -v ./internal/testing/sim -run '^TestSchedules$/^%s$' -show %d\n%v",
-				g.name, seed, time.Since(c.begin).Round(time.Second/10), err, g.name, seed, g.schedule(seed).Shrink())
+			t.Errorf("%s seed %d after %v: %v\nreproduce: go test -v ./internal/testing/sim -run '^TestSchedules$/^%s$' -safety=%v -show %d\n%v",
+				g.name, seed, time.Since(c.begin).Round(time.Second/10), err, g.name, *safety, seed, g.selected(seed).Shrink())
+		}
+		for _, check := range sorted(s.tolerated) {
+			t.Logf("%s seed %d: %v", g.name, seed, s.tolerated[check])
 		}
 		timeLeft := *limit == 0 || time.Since(begin) < budget
 		return c.record(s, err) && timeLeft
@@ -144,6 +178,9 @@ func (c *campaign) record(s *Sim, verdict error) bool {
 	defer c.mu.Unlock()
 	c.usage.add(s.usage)
 	c.starts.add(s)
+	for check := range s.tolerated {
+		c.others[check]++
+	}
 	if verdict != nil {
 		c.failed++
 	}

@@ -7,7 +7,7 @@ import "slices"
 // ever smaller parts.
 func (p *Schedule) Shrink() *Schedule {
 	fails := func(commands []Command) string {
-		return invariant((&Schedule{Seed: p.Seed, Commands: commands, settings: p.settings}).Run(nil))
+		return invariant((&Schedule{Seed: p.Seed, Commands: commands, settings: p.settings, safetyOnly: p.safetyOnly}).Run(nil))
 	}
 	commands, want := p.Commands, fails(p.Commands)
 	for size := (len(commands) + 1) / 2; size > 0; {
@@ -24,7 +24,7 @@ func (p *Schedule) Shrink() *Schedule {
 			size /= 2
 		}
 	}
-	return &Schedule{Seed: p.Seed, Commands: commands, settings: p.settings}
+	return &Schedule{Seed: p.Seed, Commands: commands, settings: p.settings, safetyOnly: p.safetyOnly}
 }
 
 // invariant is the name of the one that err is about; empty: none.

@@ -42,6 +42,7 @@ type Sim struct {
 	openUntil     int64      // until then no ring completes
 	faultsOff     bool       // no more faults are injected
 	endsWhenWhole bool       // the command `brief`: the run ends as soon as all is whole and runs after healing
+	patient       bool       // the command `patient`: no request is withdrawn
 	predicting    bool       // the command that is being played is predicted first
 
 	quorumDevice    quorumDevice
@@ -156,15 +157,12 @@ func (p *Schedule) Run(trace func(at int64, node cluster.NodeID, what string)) e
 	return err
 }
 
-// play is Run, and also returns the cluster in its final state.
-func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) (s *Sim, err error) {
-	s = build(p.settings, p.Seed)
-	s.Trace, s.taken = trace, p.taken
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("panic at %d ms: %v\n%s", s.now, r, debug.Stack())
-		}
-	}()
+// begin returns a cluster that is about to boot and to play the commands.
+func (p *Schedule) begin(trace func(at int64, node cluster.NodeID, what string)) *Sim {
+	s := build(p.settings, p.Seed)
+	if s.Trace, s.taken = trace, p.taken; p.safetyOnly {
+		s.tolerated = map[string]error{}
+	}
 	for _, h := range s.hosts {
 		s.after(between(h.rng, 0, 2000), h.boot)
 	}
@@ -172,7 +170,9 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 	s.after(1000, s.endDisturbances)
 	s.after(1000, s.sampleFaults)
 	s.after(1000, s.checkDeadlines)
-	s.after(tpmInterval, s.writeTPMs)
+	if !p.quietTPMs {
+		s.after(tpmInterval, s.writeTPMs)
+	}
 	if s.set.hasWitness() {
 		s.startWitness()
 	}
@@ -182,10 +182,26 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 	if p.observe != nil {
 		p.observe(s)
 	}
+	for _, c := range p.Commands {
+		s.after(c.At, func() { s.do(c.Command) })
+	}
+	return s
+}
+
+// catchPanic turns a panic into a failure. It must be deferred.
+func (s *Sim) catchPanic(err *error) {
+	if r := recover(); r != nil {
+		*err = fmt.Errorf("panic at %d ms: %v\n%s", s.now, r, debug.Stack())
+	}
+}
+
+// play is Run, and also returns the cluster in its final state.
+func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) (s *Sim, err error) {
+	s = p.begin(trace)
+	defer s.catchPanic(&err)
 	end := int64(15_000)
 	for _, c := range p.Commands {
 		end = max(end, c.At)
-		s.after(c.At, func() { s.do(c.Command) })
 	}
 	s.run(end)
 	s.heal()

@@ -30,7 +30,7 @@ func (h *host) how(device string) simhost.Outcome { return cmp.Or(h.agent[device
 
 // reachesDevice reports whether a fence device of a victim answers this host.
 func (h *host) reachesDevice(victim *host, device string) bool {
-	answers := []simhost.Outcome{simhost.Works, simhost.Lies, "wrong", "anyway", "late", simhost.Outcome("from" + h.ID.String())}
+	answers := []simhost.Outcome{simhost.Works, simhost.Lies, "wrong", "anyway", "late", "refuses", simhost.Outcome("from" + h.ID.String())}
 	return !h.portDown() && slices.Contains(answers, victim.how(device))
 }
 

@@ -1,0 +1,55 @@
+package local
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+)
+
+const (
+	// probePause is the time before a failed probe is repeated.
+	probePause = 2 * time.Second
+	// libvirtDelay is how long the other members wait for the libvirtd of a joining node, which may be starting.
+	libvirtDelay = 15 * time.Second
+)
+
+// probe starts the manager's latest query of which services this node runs, once no task remains that could
+// start or stop a service.
+func (c *Core) probe() {
+	idle := !slices.ContainsFunc(slices.Collect(maps.Keys(c.work)), func(key string) bool { return key != configKey && key != unfenceKey })
+	if t := c.probing; t != nil && !t.begun && idle {
+		c.start(t)
+	}
+}
+
+// repeatProbe repeats a probe that has failed. If libvirtd stays silent, the process table answers instead.
+func (c *Core) repeatProbe() {
+	a, m := c.probing.Action.(rgmanager.Probe), c.replica.Manager()
+	if overdue := c.now.Sub(c.probedAt) >= libvirtDelay; overdue && m != nil && m.MayOmitVMs(c.local) {
+		a.VMsOptional, a.ByProcess = true, true
+	}
+	c.probing.Action, c.probing.begun = a, false
+	c.probe()
+}
+
+// endProbe processes the result of a probe, and reports whether the members need it.
+func (c *Core) endProbe(t *Task, a rgmanager.Probe, ev rgmanager.Event) bool {
+	probed, answered := ev.(rgmanager.Probed)
+	switch {
+	case c.probing != t: // a newer probe or a new manager has superseded it
+		return false
+	case !answered || a.ByProcess && c.replica.Manager().Repeats(c.local, probed):
+		c.probeAt = c.now.Add(probePause)
+		return false
+	}
+	c.probing, c.found, c.probedOp, c.probedAt = nil, slices.Clone(probed.Running), a.Op, c.now
+	if probed.VMsUnknown {
+		c.probedOp = rgmanager.Op{}
+	}
+	// Send the health report before the probe result, so that the manager has it when it first places services.
+	c.healthSentAt = time.Time{}
+	c.syncHealth()
+	return true
+}
