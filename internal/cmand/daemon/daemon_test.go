@@ -126,8 +126,7 @@ func TestLyingSwitchIsNotBelieved(t *testing.T) {
 	})
 }
 
-// Who may form a cluster later rests on the epoch: a daemon that cannot
-// remember it ends.
+// A node that cannot store its epoch steps aside, and the status says so.
 func TestEpochThatCannotBeWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := daemontest.New(t, 2)
@@ -142,11 +141,9 @@ func TestEpochThatCannotBeWritten(t *testing.T) {
 		c.Start(1, 2, 3)
 		one := c.Node(1)
 		c.Pass(3 * time.Minute)
-		if err := one.Err; err == nil || !strings.Contains(err.Error(), "cannot save the quorum record") {
-			t.Errorf("node 1 goes on: %v", err)
-		}
-		if st, err := c.Node(2).Status(t.Context()); err != nil || !st.Quorate {
-			t.Errorf("the others do not: %+v, %v", st, err)
+		st, err := c.Node(2).Status(t.Context())
+		if one.Err != nil || err != nil || !st.Quorate || !strings.Contains(st.Member(1).Problem, "cannot write its system disk") {
+			t.Errorf("node 1 has ended with %v; node 2 shows %+v, %v", one.Err, st, err)
 		}
 	})
 }

@@ -77,9 +77,10 @@ func TestLeavingWithoutLibvirt(t *testing.T) {
 		c.World.Mute(1, true)
 		c.Start(1, 2, 3)
 		c.Pass(time.Minute)
-		if err := endsWithin(t, c, c.Node(1), 30*time.Second); !errors.Is(err, local.ErrOverdue) {
-			t.Errorf("Run = %v, want ErrOverdue", err)
+		if err := endsWithin(t, c, c.Node(1), 30*time.Second); !errors.Is(err, local.ErrLeft) {
+			t.Errorf("Run = %v, want ErrLeft", err)
 		}
+		runs(t, c, "a", 2)
 	})
 }
 

@@ -106,14 +106,13 @@ func TestSlowDisk(t *testing.T) {
 	})
 }
 
-// A disk that hangs while the cluster forms: the node says nothing that rests
-// on the epoch, nothing is started, and nobody is fenced.
+// The members wait briefly for a disk that hangs while the cluster forms. Nothing starts, and nobody is fenced.
 func TestDiskHangsWhenTheClusterForms(t *testing.T) {
 	disks := disksOf(3)
 	onDisks(t, `<vm name="a"/>`, disks, func(t *testing.T, c *daemontest.Cluster) {
 		disks[1].Hang(true)
 		c.Start(1, 2, 3)
-		c.Pass(time.Minute)
+		c.Pass(9 * time.Second)
 		calm(t, c, 1)
 		calm(t, c, 2)
 		runs(t, c, "a")
@@ -124,18 +123,22 @@ func TestDiskHangsWhenTheClusterForms(t *testing.T) {
 	})
 }
 
-// A disk that never goes on costs its own node, not the others their services.
+// A disk that keeps hanging delays the services only briefly. Its node takes part again after the repair.
 func TestDiskHangsForGood(t *testing.T) {
 	disks := disksOf(3)
 	onDisks(t, `<vm name="a"/>`, disks, func(t *testing.T, c *daemontest.Cluster) {
 		c.World.Define("a", 2)
 		disks[1].Hang(true)
 		c.Start(1, 2, 3)
-		one := c.Node(1)
+		c.Pass(20 * time.Second)
+		runs(t, c, "a", 2)
+		c.Pass(5 * time.Minute)
+		disks[1].Hang(false)
 		c.Pass(3 * time.Minute)
-		if err := one.Err; err == nil || !strings.Contains(err.Error(), "the disk did not respond") {
-			t.Errorf("node 1: Run = %v", err)
+		if st, err := c.Node(2).Status(t.Context()); c.Node(1).Err != nil || err != nil || st.Member(1).Problem != "" {
+			t.Errorf("node 1 has ended with %v; node 2 shows %+v, %v", c.Node(1).Err, st, err)
 		}
+		calm(t, c, 1)
 		runs(t, c, "a", 2)
 	})
 }
