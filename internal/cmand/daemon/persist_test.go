@@ -276,3 +276,26 @@ func TestKeptConfigurationsFail(t *testing.T) {
 		}
 	})
 }
+
+// An update must not wait for a node that has stepped aside, or take effect when its disk is repaired.
+func TestUpdateBesideAnUnsavedNode(t *testing.T) {
+	for _, after := range []time.Duration{5 * time.Second, time.Minute} { // before and after it steps aside
+		disks := disksOf(3)
+		onDisks(t, `<vm name="a"/>`, disks, func(t *testing.T, c *daemontest.Cluster) {
+			disks[1].Hang(true)
+			c.Start(1, 2, 3)
+			c.Pass(after)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			a, err := c.Node(2).Update(ctx, "new", []byte(config(3, 2, `<vm name="a"/>`)))
+			if err != nil || !strings.Contains(fmt.Sprint(a), "cannot write its system disk") {
+				t.Errorf("update after %v = %+v, %v", after, a, err)
+			}
+			disks[1].Hang(false)
+			c.Pass(time.Minute)
+			if text, err := os.ReadFile(c.ConfigFile(2)); err != nil || string(text) != config(3, 1, `<vm name="a"/>`) {
+				t.Errorf("after the repair, node 2 has %q, %v", text, err)
+			}
+		})
+	}
+}

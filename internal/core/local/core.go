@@ -84,6 +84,7 @@ type Core struct {
 	probing   *Task                    // the latest probe, running or waiting
 	found     []string                 // the services that the latest probe has found, except VMs that have ended since
 	probedOp  rgmanager.Op             // of that probe, unless libvirtd did not respond
+	askedAt   time.Time                // when the first probe was ordered that libvirtd has yet to answer
 	probedAt  time.Time                // when that probe ended, or when the running one was ordered
 	polling   map[string]*Task         // tasks that are checking what runs on this node, by VM name; "" checks all services
 	inquiries map[cluster.NodeID]*Task // running Inquire tasks, by the node that they concern

@@ -24,10 +24,21 @@ func (c *Core) probe() {
 	}
 }
 
+// orderProbe replaces the probe. One that follows an answer without libvirtd continues the wait for that libvirtd.
+func (c *Core) orderProbe(a rgmanager.Probe) {
+	c.probing, c.probedAt = c.task(a, ""), c.now
+	if m := c.replica.Manager(); m != nil && m.OmittedVMs(c.local) {
+		c.repeatProbe()
+		return
+	}
+	c.askedAt = c.now
+	c.probe()
+}
+
 // repeatProbe repeats a probe that has failed. If libvirtd stays silent, the process table answers instead.
 func (c *Core) repeatProbe() {
 	a, m := c.probing.Action.(rgmanager.Probe), c.replica.Manager()
-	if overdue := c.now.Sub(c.probedAt) >= libvirtDelay; overdue && m != nil && m.MayOmitVMs(c.local) {
+	if overdue := c.now.Sub(c.askedAt) >= libvirtDelay; overdue && m != nil && m.MayOmitVMs(c.local) {
 		a.VMsOptional, a.ByProcess = true, true
 	}
 	c.probing.Action, c.probing.begun = a, false

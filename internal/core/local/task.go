@@ -65,8 +65,7 @@ func (c *Core) execute(a rgmanager.Action) {
 			c.answer(p.event, a)
 		}
 	case rgmanager.Probe:
-		c.probing, c.probedAt = c.task(a, ""), c.now
-		c.probe()
+		c.orderProbe(a)
 	case rgmanager.Find:
 		c.start(c.task(a, ""))
 	case rgmanager.Start:

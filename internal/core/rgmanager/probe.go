@@ -30,6 +30,9 @@ func (m *Manager) MayOmitVMs(id cluster.NodeID) bool {
 	return m.BypassesSickHosts() && (!n.hasReported() || n.VMsUnknown)
 }
 
+// OmittedVMs reports whether a node has answered its latest Probe without libvirtd.
+func (m *Manager) OmittedVMs(id cluster.NodeID) bool { return m.node(id).VMsUnknown }
+
 // Repeats reports whether an answer from the process table tells nothing new.
 func (m *Manager) Repeats(id cluster.NodeID, ev Probed) bool {
 	n := m.node(id)

@@ -60,6 +60,9 @@ func (m *Manager) unsaved(ev Unsaved) {
 		n.Unsaved = true
 		m.note(0, "warning", "%s; the other nodes continue without it", why)
 		m.reassignWork(nil)
+		if u := m.Update; u != nil && u.Waiting.Has(ev.Node) {
+			m.updateDone(Done{Op: u.Op, Node: ev.Node, Error: "cannot write its system disk"})
+		}
 	}
 	for _, s := range m.order {
 		if m.releases(ev, s) {
@@ -68,6 +71,14 @@ func (m *Manager) unsaved(ev Unsaved) {
 		}
 	}
 	m.evaluate()
+}
+
+// unsavedForbids returns why an update is refused, or "". A node that has stepped aside would not answer it.
+func (m *Manager) unsavedForbids() string {
+	if ids := m.nodesWhere(func(n *node) bool { return n.isMember() && n.Unsaved }); len(ids) > 0 {
+		return reason.New(whyUnsaved, m.names(ids)).String() + ". Repair the disk, or stop cmand there."
+	}
+	return ""
 }
 
 // memberProblem returns why a member gets no services, for the status.

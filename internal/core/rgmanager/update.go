@@ -85,7 +85,7 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 	if m.maintenanceForbids(c) {
 		return "Nodes and services cannot be changed in maintenance mode. Run clusvcadm --maintenance off first."
 	}
-	if why := cmp.Or(m.restartForbids(c), m.locksForbid(c)); why != "" {
+	if why := cmp.Or(m.unsavedForbids(), m.restartForbids(c), m.locksForbid(c)); why != "" {
 		return why
 	}
 	for _, id := range m.nodeIDs() {

@@ -197,7 +197,7 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 	if a.Durable.IsZero() {
 		return
 	}
-	var lacking cluster.NodeIDs
+	var lacking, holders cluster.NodeIDs
 	for _, h := range s.hosts {
 		if lostSince := h.diskReplaced && s.overwritten[a.Durable.Hash]; lostSince { // it had stored the record
 			continue
@@ -208,14 +208,17 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 		if older := !c.Version.IsZero() && c.Version.Compare(a.Durable) < 0 && c.Version.Hash != a.Durable.Hash; older && mayTakeOver {
 			lacking = lacking.With(h.ID)
 		}
+		if c.Version.Hash == a.Durable.Hash {
+			holders = holders.With(h.ID)
+		}
 	}
-	if slices.ContainsFunc(lacking, func(id cluster.NodeID) bool { return s.couldContinue(p, s.host(id), lacking) }) {
+	if slices.ContainsFunc(lacking, func(id cluster.NodeID) bool { return s.couldContinue(p, s.host(id), lacking, holders) }) {
 		s.fail("I19", "%s may resume on node %d before the nodes %v have stored its record", a.Service, p.h.ID, lacking)
 	}
 }
 
 // couldContinue reports whether a host that lacks a record could be in a later quorum in which no node has it.
-func (s *Sim) couldContinue(p *process, h *host, lacking cluster.NodeIDs) bool {
+func (s *Sim) couldContinue(p *process, h *host, lacking, holders cluster.NodeIDs) bool {
 	c := p.core.Conf()
 	switch {
 	case s.set.hasWitness():
@@ -223,7 +226,7 @@ func (s *Sim) couldContinue(p *process, h *host, lacking cluster.NodeIDs) bool {
 	case c.QuorumDisk != nil:
 		return s.quorumDevice.epochStamp.Needed() <= h.disk.record.Latest() && h.disk.record.Roster.Of(h.ID) == epochs.Complete
 	}
-	absent := slices.DeleteFunc(slices.Clone(s.set.nodes), p.core.Manager().Online().Has)
+	absent := slices.DeleteFunc(slices.Clone(s.set.nodes), func(id cluster.NodeID) bool { return p.core.Manager().Online().Has(id) || holders.Has(id) })
 	return c.DisjointQuorums() || 2*c.VotesOf(slices.Concat(lacking, absent)) >= c.VotesOf(s.set.nodes)
 }
 
