@@ -63,7 +63,7 @@ func (c *command) restorableWithKeys(ctx context.Context, nodes []string, text s
 // exchangeKeys lets each node log in to the others. The keys travel over the verified connections of this command.
 func (c *command) exchangeKeys(ctx context.Context, p *preflight) {
 	offers := wait.Map(p.names, len(p.names), func(name string) setup.Answer {
-		return ask(ctx, p.hosts[name], setup.Question{OfferKeys: true, Login: without(p.names, name)})
+		return ask(ctx, p.hosts[name], setup.Question{OfferKeys: true, Login: without(p.names, name), AltNames: p.altNames})
 	})
 	for i, name := range p.names {
 		admitted, hostKeys := "", map[string]string{}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"fangnetz/internal/admin/confcheck"
@@ -65,6 +66,7 @@ type shellHost struct {
 	// lastRead is the SHA-256 of the cluster.conf that ccs read last, from any host. All shellHosts share it,
 	// because ccs may read a node's file under one host name and write it under another.
 	lastRead *string
+	seen     *atomic.Pointer[[]byte] // receives each file that is read; may be nil
 }
 
 // Timeouts for operations on a host.
@@ -91,6 +93,9 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 	}
 	m.was = sum(text)
 	*m.lastRead = m.was
+	if m.seen != nil {
+		m.seen.Store(new([]byte(text)))
+	}
 	return text, nil
 }
 

@@ -116,6 +116,7 @@ func withNode(l *live, n *setup.Node) ([]byte, error) {
 func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*preflight, error) {
 	members, offline := l.membership()
 	p := c.beginPreflight(ctx, append(members, n.Name))
+	c.joinSecondLink(ctx, p, l.config, n)
 	next, err := withNode(l, n)
 	p.joiner, p.joined = n.Name, l.text
 	if err == nil && next != nil {

@@ -52,6 +52,7 @@ func (c *command) openLive(ctx context.Context) (*live, error) {
 		return nil, m.unanswered(err)
 	}
 	l.text = active.Text
+	c.seen.Store(new(l.text))
 	l.config, err = backup.Load(l.text)
 	return l, err
 }

@@ -16,6 +16,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/fence"
@@ -48,9 +49,10 @@ type command struct {
 	home           string
 	host           func(ctx context.Context, name string) (host, error)
 	q              request
-	was            []byte             // the -f file as last read; nil if it was not read since the last write
-	hosts          map[string]reached // connection results by host name
-	lastRead       string             // SHA-256 of the cluster.conf that was read last
+	was            []byte                 // the -f file as last read; nil if it was not read since the last write
+	hosts          map[string]reached     // connection results by host name
+	lastRead       string                 // SHA-256 of the cluster.conf that was read last
+	seen           atomic.Pointer[[]byte] // that file itself
 	warned         bool
 	activated      bool // a running cluster has activated a configuration
 	fence          *fence.Fencer

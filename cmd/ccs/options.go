@@ -132,6 +132,8 @@ func (q request) checkNewer() error {
 	switch {
 	case q.has("no-bmc") && !addsNodes:
 		return errors.New("--no-bmc needs --setup or --joinnode")
+	case q.has("second-link") && !addsNodes:
+		return errors.New("--second-link needs --setup or --joinnode; for a running cluster, use --addalt")
 	case q.has("redfish") && !addsNodes && !q.has("addbmc"):
 		return errors.New("--redfish needs --setup, --joinnode or --addbmc")
 	case q.has("ssl-insecure") && !q.has("redfish"):
@@ -173,6 +175,7 @@ var modifiers = []getopt.Long{
 	{Name: "noenable"}, {Name: "nodisable"}, {Name: "nounfence"},
 	{Name: "bmc-user", Arg: true, Newer: true}, {Name: "password-file", Arg: true, Newer: true}, {Name: "dry-run", Newer: true},
 	{Name: "witness", Arg: true, Newer: true}, {Name: "no-bmc", Newer: true}, {Name: "redfish", Newer: true}, {Name: "ssl-insecure", Newer: true},
+	{Name: "second-link", Optional: true, Newer: true},
 }
 
 // letters maps each short option to its long name.
@@ -186,11 +189,16 @@ func (c *command) read(args []string) error {
 	}
 	const spec = "h:f:p:idbs"
 	c.q = request{asked: map[string]string{}, overridden: getopt.Overridden(getopt.ParseLong(args, spec, longs), "")}
+	previous := ""
 	for opt, err := range getopt.ParseLong(args, spec, longs) {
 		if err != nil {
 			return misused
 		}
 		name := opt.Long
+		if name == "" && opt.Letter == 0 && previous == "second-link" && networkLike.MatchString(opt.Arg) {
+			name = previous
+		}
+		previous = opt.Long
 		if opt.Letter != 0 {
 			name = letters[opt.Letter]
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,6 +54,10 @@ type preflight struct {
 	joined []byte
 	// programs are what each host needs for fencing, and watchdogOnly the hosts that nothing else will fence.
 	programs, watchdogOnly []string
+	// altNames and altPort describe the second link, if there is one.
+	altNames map[string]string // by node
+	altPort  int
+	news     string // about the second link; printed once all checks have passed
 }
 
 // expect notes what the hosts need for the fencing of a cluster.conf. `starting` are the hosts that the command will
@@ -62,7 +67,12 @@ func (p *preflight) expect(text []byte, starting ...string) {
 	if err != nil {
 		return
 	}
-	p.programs = setup.Programs(config)
+	p.programs, p.altNames, p.altPort = setup.Programs(config), map[string]string{}, cmp.Or(config.AltPort, config.Port)
+	for _, n := range config.Nodes {
+		if len(n.AltNames) > 0 {
+			p.altNames[n.Name] = n.AltNames[0]
+		}
+	}
 	p.watchdogOnly = slices.DeleteFunc(config.FencedOnlyByWatchdog(), func(name string) bool { return !slices.Contains(starting, name) })
 }
 
@@ -145,7 +155,7 @@ func (p *preflight) inspect(ctx context.Context, name, keyFile string) (found pr
 func (p *preflight) examine(ctx context.Context, logins bool) map[string]netip.Addr {
 	names, own := p.reached(), map[string]netip.Addr{}
 	answers := wait.Map(names, len(names), func(name string) setup.Answer {
-		q := setup.Question{Self: name, Nodes: p.names, Programs: p.programs, NeedsWatchdog: slices.Contains(p.watchdogOnly, name)}
+		q := setup.Question{Self: name, Nodes: p.names, AltNames: p.altNames, Programs: p.programs, NeedsWatchdog: slices.Contains(p.watchdogOnly, name)}
 		if logins {
 			q.Login = without(names, name)
 		}
@@ -217,7 +227,7 @@ func (c *command) finishPreflight(ctx context.Context, p *preflight, port int, l
 	if c.enrolls() && !keysPending {
 		c.exchangeKeys(ctx, p)
 	}
-	p.checkPort(ctx, p.examine(ctx, !keysPending), port, listeners)
+	p.checkLinks(ctx, p.examine(ctx, !keysPending), port, listeners)
 	p.compareClocks(ctx)
 	if p.joiner != "" && len(p.problems) == 0 {
 		p.checkRoutes(ctx, p.joined, p.joiner)

@@ -18,6 +18,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/proc"
 	"fangnetz/internal/sys/ssh"
@@ -120,12 +121,12 @@ const defaultFile = "/etc/cluster/cluster.conf"
 
 // connect returns the named host: the local one, or a remote one over SSH.
 func (c *command) connect(ctx context.Context, name string) (host, error) {
-	if isHere(ctx, name) {
+	if isHere(ctx, name) || slices.ContainsFunc(c.linkNames(name), func(other string) bool { return isHere(ctx, other) }) {
 		h := here(defaultFile)
-		h.lastRead = &c.lastRead
+		h.lastRead, h.seen = &c.lastRead, &c.seen
 		return h, nil
 	}
-	conn, err := (&ssh.Dialer{}).Dial(ctx, ssh.Destination{Host: name})
+	conn, err := (&ssh.Dialer{Names: c.linkNames}).Dial(ctx, ssh.Destination{Host: name})
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
 		return nil, refuse("Unable to resolve %s, does that host exist?", name)
 	}
@@ -133,8 +134,18 @@ func (c *command) connect(ctx context.Context, name string) (host, error) {
 		return nil, &unreachable{err}
 	}
 	h := there(conn, defaultFile, wire.Socket)
-	h.name, h.lastRead = name, &c.lastRead
+	h.name, h.lastRead, h.seen = name, &c.lastRead, &c.seen
 	return h, nil
+}
+
+// linkNames returns both names of a node, if the cluster has a second link. The file that was last read from a host
+// takes precedence over this host's own.
+func (c *command) linkNames(name string) []string {
+	if text := c.seen.Load(); text != nil {
+		return conf.LinkNamesIn(*text, name)
+	}
+	text, _ := conf.ReadFile(cmp.Or(c.q.asked["file"], defaultFile)) // without a file, a node has one name
+	return conf.LinkNamesIn(text, name)
 }
 
 // unreachable is the error for a failed SSH connection.

@@ -35,6 +35,7 @@ func (c *command) joinSecond(ctx context.Context, text []byte, config *conf.Conf
 	}
 	w := p.planWitness(ctx, config.Name, c.q.asked["witness"], text)
 	p.checkBMCs(ctx, []*setup.Node{n})
+	c.joinSecondLink(ctx, p, config, n)
 	next, err := setup.WithNode(text, config, *n, w.Path)
 	if p.joiner, p.joined = n.Name, next; err == nil {
 		_, err = backup.Load(next)

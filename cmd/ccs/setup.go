@@ -45,6 +45,7 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 	}
 	text := p.continuedText(ctx, string(setup.Recommended(name, values(nodes), w.Path)))
 	c.announce(w)
+	c.printIf(p.news != "", p.news)
 	c.stateTrade([]byte(text))
 	if c.q.has("dry-run") {
 		for _, n := range withBMC(nodes) {
@@ -119,6 +120,7 @@ func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*set
 	p := c.beginPreflight(ctx, names)
 	p.problems = append(setup.CheckNames(name, values(nodes)), p.problems...)
 	p.checkBMCs(ctx, nodes)
+	p.news = c.planSecondLink(ctx, p, nodes)
 	w := p.planFirstWitness(ctx, name, c.q.asked["witness"])
 	text := p.continuedText(ctx, string(setup.Recommended(name, values(nodes), w.Path)))
 	config, err := backup.Load([]byte(text))

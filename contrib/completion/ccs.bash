@@ -33,7 +33,7 @@ _ccs() {
 			--setlogging --addlogging --rmlogging --setmulticast --setaltmulticast --exp --exprm --getschema --sync --help
 			--host --usealt --file --ignore --password --activate --backup --debug --nodeid --votes --noenable --nodisable
 			--nounfence --releasevm --retirenode --savecluster --restorecluster --setup --joinnode --change
-			--bmc-user --password-file --dry-run --setwitness --witness --addbmc --no-bmc --redfish --ssl-insecure'
+			--bmc-user --password-file --dry-run --setwitness --witness --addbmc --no-bmc --redfish --ssl-insecure --second-link'
 		[[ $current == -* ]] || offers=$(_ccs_names lsnodes) ;;
 	esac
 	COMPREPLY=()

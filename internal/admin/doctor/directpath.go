@@ -46,7 +46,10 @@ func directPath(ctx context.Context, h *host, out *notes) error {
 		for _, n := range h.peers() {
 			if slices.Contains(allowed, n.ID) && first(n.Name) {
 				wg.Go(func() {
-					if err := h.DirectPath(ctx, vm, n.Name); err != nil {
+					switch err := h.DirectPath(ctx, vm, n.Name); {
+					case errors.As(err, new(cluster.Detour)):
+						out.warn("ip address; nft list ruleset # on both nodes", "the direct path to %s does not work: %v", n.Name, err)
+					case err != nil:
 						out.peerFault(n.Name, "ip address; nft list ruleset # on both nodes", "VMs cannot migrate from this node to %s on the direct path: %v", n.Name, err)
 					}
 				})

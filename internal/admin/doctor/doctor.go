@@ -62,6 +62,8 @@ type Host struct {
 	Watchdog func(ctx context.Context) (watchdog.Armed, error)
 	// Login logs in to another node as a migration does.
 	Login func(ctx context.Context, node string) error
+	// LinkLogin logs in to a node at one of its names, without trying the other.
+	LinkLogin func(ctx context.Context, node, name string) error
 	// DirectPath tests the direct path for a VM's memory to another node, and Certificates this node's files for TLS.
 	DirectPath   func(ctx context.Context, vm *conf.VM, node string) error
 	Certificates func(vm *conf.VM) error

@@ -36,7 +36,7 @@ func firewall(ctx context.Context, h *host, out *notes) error {
 	if err != nil {
 		return err
 	}
-	for link, own := range addressNames(*h.Node) {
+	for link, own := range h.Node.Names() {
 		here, err := h.locate(ctx, own)
 		if err != nil {
 			continue // the "names" check reports the lookup error
@@ -50,10 +50,10 @@ func firewall(ctx context.Context, h *host, out *notes) error {
 			port = cmp.Or(h.Conf.AltPort, port)
 		}
 		for _, n := range h.Conf.Nodes {
-			if n.Name == h.Node.Name || link >= len(addressNames(n)) {
+			if n.Name == h.Node.Name || link >= len(n.Names()) {
 				continue
 			}
-			from, err := h.locate(ctx, addressNames(n)[link])
+			from, err := h.locate(ctx, n.Names()[link])
 			if err != nil {
 				continue
 			}

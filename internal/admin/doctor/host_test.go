@@ -91,8 +91,9 @@ func healthy(t *testing.T) *fixture {
 			}
 			return nil, errors.New("no such host")
 		},
-		Reverse: func(context.Context, string) ([]string, error) { return nil, nil },
-		Login:   func(context.Context, string) error { return nil },
+		Reverse:   func(context.Context, string) ([]string, error) { return nil, nil },
+		LinkLogin: func(context.Context, string, string) error { return nil },
+		Login:     func(context.Context, string) error { return nil },
 		Definition: func(svc conf.Service) (string, error) {
 			return f.files["/var/lib/cmand/definitions/"+svc.Name+".xml"], nil
 		},

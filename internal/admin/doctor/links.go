@@ -24,7 +24,7 @@ func redundancy(ctx context.Context, h *host, out *notes) error {
 		return err
 	}
 	var under []device
-	for _, name := range addressNames(*h.Node) {
+	for _, name := range h.Node.Names() {
 		at, err := h.locate(ctx, name)
 		if err != nil {
 			continue // the "names" check reports the lookup error
@@ -44,14 +44,21 @@ func redundancy(ctx context.Context, h *host, out *notes) error {
 		}
 		under = append(under, base)
 	}
+	bonded := len(under) > 0 && slices.Contains([]string{"bond", "team"}, under[0].Info.Kind)
+	if usesDLM := h.Conf.DLM.Wanted || h.hasLockspaces(); usesDLM && len(under) == 2 && !bonded && !h.Conf.DLM.SCTP {
+		out.warn("man cluster.conf # dlm", "DLM uses only the first cluster link; if %s fails, no node is fenced, and LVM and GFS2 block on all nodes; "+
+			`bond that link, or stop the cluster and set <dlm protocol="sctp"/>`, under[0].Name)
+	}
 	switch {
 	case len(under) == 2 && under[0].Name == under[1].Name && under[0].Info.Kind != "bond":
 		out.warn(secondLink, "both cluster links use %s; if that interface stays down, this node is fenced", under[0].Name)
-	case len(under) == 1 && len(h.Node.AltNames) == 0 && under[0].Info.Kind != "bond" && under[0].Info.Kind != "team":
+	case len(under) == 1 && len(h.Node.AltNames) == 0 && !bonded:
 		out.advise(secondLink, "the cluster network has no redundancy; if %s, its cable or its switch stays down, this node is fenced", under[0].Name)
 	}
 	return nil
 }
+
+func (h *host) hasLockspaces() bool { return len(h.glob("/sys/kernel/dlm/*")) > 0 }
 
 // bond checks the member interfaces, mode and link monitoring of a bond on the cluster network.
 func (all interfaces) bond(out *notes, d device) {

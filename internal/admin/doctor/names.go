@@ -10,7 +10,6 @@ import (
 
 	"fangnetz/internal/host/ringrules"
 
-	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/resolve"
 	"fangnetz/internal/sys/wait"
 )
@@ -28,16 +27,13 @@ func names(ctx context.Context, h *host, out *notes) error {
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range h.Conf.Nodes {
-		for _, name := range addressNames(n) {
+		for _, name := range n.Names() {
 			wg.Go(func() { h.name(ctx, out, name) })
 		}
 	}
 	wg.Wait()
 	return nil
 }
-
-// addressNames returns the host names of a node's links, in link order.
-func addressNames(n conf.Node) []string { return append([]string{n.Name}, n.AltNames...) }
 
 // name checks the forward and reverse lookup of one name.
 func (h *host) name(ctx context.Context, out *notes, name string) {
@@ -79,7 +75,7 @@ func (h *host) locate(ctx context.Context, name string) (netip.Addr, error) {
 	}
 	candidates := map[string][]netip.Addr{name: own}
 	for i := 0; len(own) > 1 && i < len(h.Conf.Nodes); i++ {
-		for _, other := range addressNames(h.Conf.Nodes[i]) {
+		for _, other := range h.Conf.Nodes[i].Names() {
 			if found, err := h.usableAddresses(ctx, other); err == nil {
 				candidates[other] = found
 			}

@@ -22,8 +22,9 @@ func outages(_ context.Context, h *host, out *notes) error {
 	if h.Conf.OutageTimeout == 0 || len(h.Conf.Nodes) < 2 {
 		return nil
 	}
-	if len(h.glob("/sys/kernel/dlm/*")) > 0 {
-		out.advise("man cluster.conf # altname", "DLM cannot merge after a network outage, so only one node keeps its guests and the others are fenced; a second cluster link (<altname>) avoids that")
+	if h.hasLockspaces() && !h.Conf.HasSecondLink() {
+		out.advise("man cluster.conf # altname, dlm", "DLM cannot merge after a network outage, so only one node keeps its guests and the others are fenced; "+
+			`a bond across two switches avoids that, and so does a second cluster link with <dlm protocol="sctp"/>`)
 	}
 	errorPolicies(h, out)
 	return nil

@@ -29,7 +29,7 @@ func packets(ctx context.Context, h *host, out *notes) error {
 		return err
 	}
 	var wg sync.WaitGroup
-	for link, name := range addressNames(*h.Node) {
+	for link, name := range h.Node.Names() {
 		at, err := h.locate(ctx, name)
 		if err != nil {
 			continue // the "names" check reports the lookup error
@@ -43,8 +43,8 @@ func packets(ctx context.Context, h *host, out *notes) error {
 			out.warn(fmt.Sprintf("ip link set %s mtu %d", d.Name, h.Conf.Totem.NetMTU), "netmtu of <totem> is %d, but the MTU of %s is %d", h.Conf.Totem.NetMTU, d.Name, d.MTU)
 		}
 		for _, n := range h.peers() {
-			if link < len(addressNames(n)) {
-				wg.Go(func() { h.ping(ctx, out, addressNames(n)[link], d.MTU) })
+			if link < len(n.Names()) {
+				wg.Go(func() { h.ping(ctx, out, n.Names()[link], d.MTU) })
 			}
 		}
 	}

@@ -85,7 +85,11 @@ func child(parent conf.Element, name string) conf.Element {
 
 // addNode adds a node that its BMC fences, or else its watchdog.
 func addNode(root conf.Element, n Node, id int) {
-	fence := child(root, "clusternodes").Add("clusternode", attrs("name", n.Name, "nodeid", strconv.Itoa(id))...).Add("fence")
+	node := child(root, "clusternodes").Add("clusternode", attrs("name", n.Name, "nodeid", strconv.Itoa(id))...)
+	if n.Alt != "" {
+		node.Add("altname", attrs("name", n.Alt)...)
+	}
+	fence := node.Add("fence")
 	if n.HasBMC() {
 		addMethod(fence, "power", addBMCDevice(root, n, id))
 	} else {

@@ -28,10 +28,11 @@ import (
 
 // Question asks a host to check itself.
 type Question struct {
-	Self     string   `json:",omitempty"` // the name of the host
-	Nodes    []string // the names to resolve
-	Login    []string // the nodes to log in to
-	Programs []string `json:",omitempty"` // that the host needs for fencing
+	Self     string            `json:",omitempty"` // the name of the host
+	Nodes    []string          // the names to resolve
+	Login    []string          // the nodes to log in to
+	AltNames map[string]string `json:",omitempty"` // by node; tried if the login cannot connect
+	Programs []string          `json:",omitempty"` // that the host needs for fencing
 	// NeedsWatchdog is set for a host that only its watchdog will fence.
 	NeedsWatchdog bool `json:",omitempty"`
 	// Exchange replaces all other checks. Slow lookups would make the hosts miss each other's packets.
@@ -44,6 +45,10 @@ type Question struct {
 	Trust     map[string]string `json:",omitempty"`
 	// Corosync asks only whether a corosync runs that no cmand with this runtime directory has started.
 	Corosync string `json:",omitempty"`
+	// Networks asks only for this host's other networks, and for the addresses of Nodes.
+	Networks bool `json:",omitempty"`
+	// Via asks only for the logins to these nodes, each at the given address.
+	Via map[string]string `json:",omitempty"`
 	// BMC asks only for the identity of a BMC.
 	BMC *Node `json:",omitempty"`
 }
@@ -53,6 +58,8 @@ type Answer struct {
 	Problems    []string
 	Addresses   map[string]netip.Addr // that corosync would use, by node name
 	Unreachable []string              `json:"Unheard"` // the nodes in Exchange.Expect whose packets did not arrive
+
+	Networks []Network `json:",omitempty"`
 
 	Witness *witness.Reply `json:",omitempty"`
 	Loaded  bool           `json:",omitempty"` // softdog has been loaded
@@ -83,10 +90,14 @@ func Examine(ctx context.Context, q Question) Answer {
 		return Answer{Witness: new(witness.Host{}.Do(ctx, *q.Witness))}
 	case q.Corosync != "":
 		return otherCorosync(q.Corosync)
+	case q.Networks:
+		return otherNetworks(ctx, q)
+	case q.Via != nil:
+		return loginsVia(ctx, q.Via)
 	case q.Watchdog:
 		return loadWatchdog(ctx, "")
 	case q.OfferKeys:
-		return offerKeys(ctx, q.Login)
+		return offerKeys(ctx, q.Login, q.AltNames)
 	case q.Trust != nil:
 		return trust(ctx, q.Trust)
 	case q.BMC != nil:
@@ -113,7 +124,7 @@ func Examine(ctx context.Context, q Question) Answer {
 	a.resolve(ctx, q.Nodes)
 	a.Mixed = audit.MixedNetworks(ctx, q.Self, slices.Sorted(maps.Keys(a.Addresses)))
 	var keyless []string
-	for i, err := range wait.Map(q.Login, len(q.Login), func(name string) error { return dial(ctx, name) }) {
+	for i, err := range wait.Map(q.Login, len(q.Login), func(name string) error { return dial(ctx, ssh.Destination{Host: name}, q.AltNames) }) {
 		if name := q.Login[i]; ssh.LacksKeys(err) {
 			keyless = append(keyless, name)
 		} else if err != nil {
@@ -186,10 +197,14 @@ func (a *Answer) resolve(ctx context.Context, names []string) {
 	a.Addresses = ringrules.Choose(candidates)
 }
 
-func dial(ctx context.Context, name string) error {
+func dial(ctx context.Context, to ssh.Destination, altNames map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, AnswerTime/2)
 	defer cancel()
-	conn, err := (&ssh.Dialer{}).Dial(ctx, ssh.Destination{Host: name})
+	var dialer ssh.Dialer
+	if alt := altNames[to.Host]; alt != "" {
+		dialer.Names = func(name string) []string { return []string{name, alt} }
+	}
+	conn, err := dialer.Dial(ctx, to)
 	if err == nil {
 		conn.Close()
 	}

@@ -17,14 +17,14 @@ type Keys struct {
 }
 
 // offerKeys creates a login key if one is needed for any of the nodes.
-func offerKeys(ctx context.Context, nodes []string) (a Answer) {
+func offerKeys(ctx context.Context, nodes []string, altNames map[string]string) (a Answer) {
 	a.Keys.Login = map[string]string{}
 	files, _ := filepath.Glob("/etc/ssh/ssh_host_*_key.pub")
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // the check of the logins reports an unknown host key
 		a.Keys.Host += string(text) + "\n"
 	}
-	for i, err := range wait.Map(nodes, len(nodes), func(name string) error { return dial(ctx, name) }) {
+	for i, err := range wait.Map(nodes, len(nodes), func(name string) error { return dial(ctx, ssh.Destination{Host: name}, altNames) }) {
 		if !ssh.LacksKeys(err) {
 			continue
 		}

@@ -24,6 +24,7 @@ var Ciphers = []string{"17", "3"}
 // Node is a node with its BMC, if it has one.
 type Node struct {
 	Name           string
+	Alt            string `json:",omitempty"` // its altname
 	Address, Port  string // of the BMC; Port is empty for the default
 	User, Password string
 	Cipher         string // for IPMI

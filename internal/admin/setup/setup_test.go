@@ -140,7 +140,7 @@ func TestDocumentsShowTheRecommendedConfiguration(t *testing.T) {
 		var list []Node
 		devices := regexp.MustCompile(`ip="(.*?)"\s+username="(.*?)" password="(.*?)"`).FindAllSubmatch(page, -1)
 		for i, n := range c.Nodes {
-			list = append(list, Node{Name: n.Name, Address: string(devices[i][1]), User: string(devices[i][2]), Password: string(devices[i][3]), Cipher: "3"})
+			list = append(list, Node{Name: n.Name, Alt: strings.Join(n.AltNames, ""), Address: string(devices[i][1]), User: string(devices[i][2]), Password: string(devices[i][3]), Cipher: "3"})
 		}
 		witness := ""
 		if c.HasWitness() {

@@ -31,6 +31,7 @@ type auditHost struct {
 	*fence.Fencer
 	vms            *hypervisor.Host
 	watchdogSocket string
+	dialer         *ssh.Dialer
 }
 
 func (h auditHost) DescribeWatchdog(ctx context.Context) (watchdog.Armed, error) {
@@ -49,8 +50,8 @@ func (h auditHost) ExpireWatchdog(ctx context.Context, withhold time.Duration) (
 	return watchdog.Expire(ctx, h.watchdogSocket, withhold)
 }
 
-func (auditHost) TryRoute(ctx context.Context, r audit.Route) error {
-	return cmp.Or(hypervisor.CheckRoute(ctx, &ssh.Dialer{}, r.VM(), r.To))
+func (h auditHost) TryRoute(ctx context.Context, r audit.Route) error {
+	return cmp.Or(hypervisor.CheckRoute(ctx, h.dialer, r.VM(), r.To))
 }
 
 func (auditHost) MixedNetworks(ctx context.Context, self string, others []string) []string {
@@ -98,7 +99,7 @@ func routesCommand(stdout io.Writer) *cli.Command {
 			if err := json.NewDecoder(os.Stdin).Decode(&routes); err != nil {
 				return err
 			}
-			for _, text := range slices.Sorted(maps.Values(audit.TryRoutes(c.Context, routes, auditHost{}.TryRoute))) {
+			for _, text := range slices.Sorted(maps.Values(audit.TryRoutes(c.Context, routes, auditHost{dialer: new(ssh.Dialer)}.TryRoute))) {
 				fmt.Fprintln(stdout, text)
 			}
 			return nil

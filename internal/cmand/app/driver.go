@@ -11,7 +11,6 @@ import (
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
-	"fangnetz/internal/sys/ssh"
 )
 
 // ringConfig extracts the corosync settings from the configuration.
@@ -37,7 +36,7 @@ func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
 	}
 	for _, n := range c.Nodes {
 		s.Nodes = append(s.Nodes, corosync.Node{Name: n.Name, ID: n.ID, Votes: n.Votes,
-			Addresses: append([]string{n.Name}, n.AltNames...)})
+			Addresses: n.Names()})
 	}
 	return s
 }
@@ -51,13 +50,15 @@ func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
 	if err := guard.ForgetStarts(); err != nil {
 		log.Warn("cannot reset the start guard", "err", err)
 	}
+	dialer := nodeDialer(p)
+	dialer.Warn = func(text string) { log.Warn("SSH configuration: " + text) }
 	return hypervisor.Open(hypervisor.Options{
 		RunDir:   p.runDir,
 		Starting: guard.Starting,
 		Running:  new(watchdog.Processes).Running,
 		Node:     node,
 		StateDir: p.stateDir,
-		SSH:      &ssh.Dialer{Warn: func(text string) { log.Warn("SSH configuration: " + text) }},
+		SSH:      dialer,
 		Note:     func(vm, text string) { log.Warn(text, "vm", vm) },
 	})
 }

@@ -62,11 +62,11 @@ func whoIsHere(ctx context.Context, p paths) (*conf.Config, *conf.Node, error) {
 // view returns the doctor.Host that describes this host.
 func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Host {
 	agents := &fence.Fencer{}
-	dialer := &ssh.Dialer{}
+	dialer := &ssh.Dialer{Names: c.LinkNames}
 	ring := sync.OnceValue(func() corosync.Addresses {
 		var names []string
 		for _, n := range c.Nodes {
-			names = append(append(names, n.Name), n.AltNames...)
+			names = append(names, n.Names()...)
 		}
 		return corosync.Locate(ctx, names, corosync.KnownAddresses(p.runDir, p.stateDir))
 	})
@@ -86,8 +86,9 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 			}
 			return found, err
 		},
-		Reverse: net.DefaultResolver.LookupAddr,
-		Login:   func(ctx context.Context, node string) error { return hypervisor.CheckPeer(ctx, dialer, c, node) },
+		Reverse:   net.DefaultResolver.LookupAddr,
+		Login:     func(ctx context.Context, node string) error { return hypervisor.CheckPeer(ctx, dialer, c, node) },
+		LinkLogin: hypervisor.CheckLink,
 		DirectPath: func(ctx context.Context, vm *conf.VM, node string) error {
 			return hypervisor.CheckDirectPath(ctx, dialer, vm, node)
 		},

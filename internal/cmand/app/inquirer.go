@@ -31,12 +31,15 @@ func (q inquirer) Ask(ctx context.Context, c *conf.Config, id cluster.NodeID) rg
 	if node == nil {
 		return rgmanager.FindingNone
 	}
-	names := append([]string{node.Name}, node.AltNames...)
-	findings := make(chan rgmanager.Finding, len(names))
-	for _, name := range names {
-		go func() { findings <- q.askHost(ctx, name, c.Name, id) }()
+	routes := []ssh.Destination{{Host: node.Name}}
+	for _, name := range node.AltNames { // known_hosts may list either name
+		routes = append(routes, ssh.Destination{Host: name}, ssh.Destination{Host: node.Name, Via: name})
 	}
-	for range names {
+	findings := make(chan rgmanager.Finding, len(routes))
+	for _, to := range routes {
+		go func() { findings <- q.askHost(ctx, to, c.Name, id) }()
+	}
+	for range routes {
 		select {
 		case f := <-findings:
 			if f != rgmanager.FindingNone {
@@ -49,8 +52,8 @@ func (q inquirer) Ask(ctx context.Context, c *conf.Config, id cluster.NodeID) rg
 	return rgmanager.FindingNone
 }
 
-func (q inquirer) askHost(ctx context.Context, host, clusterName string, id cluster.NodeID) rgmanager.Finding {
-	conn, err := new(ssh.Dialer).Dial(ctx, ssh.Destination{Host: host})
+func (q inquirer) askHost(ctx context.Context, to ssh.Destination, clusterName string, id cluster.NodeID) rgmanager.Finding {
+	conn, err := new(ssh.Dialer).Dial(ctx, to)
 	if err != nil {
 		return rgmanager.FindingNone
 	}

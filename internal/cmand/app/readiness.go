@@ -16,7 +16,6 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
-	"fangnetz/internal/sys/ssh"
 
 	"github.com/urfave/cli/v2"
 )
@@ -40,7 +39,7 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 		Requirements: serviceReader().Requirements,
 		Libvirt:      h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {
-			return hypervisor.CheckMigrationPath(ctx, &ssh.Dialer{}, svc.VM, node)
+			return hypervisor.CheckMigrationPath(ctx, nodeDialer(p), svc.VM, node)
 		},
 	}
 }

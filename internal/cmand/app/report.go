@@ -97,7 +97,7 @@ func collectReport(ctx context.Context, p paths, localOnly bool, progress io.Wri
 	var wg sync.WaitGroup
 	for _, peer := range peers {
 		wg.Go(func() {
-			files, err := collectFrom(ctx, peer)
+			files, err := collectFrom(ctx, nodeDialer(p), peer)
 			add(peer, files, err)
 		})
 	}
@@ -130,10 +130,10 @@ func reportNodes(ctx context.Context, p paths) (local string, peers []string, er
 	return me.Name, peers, nil
 }
 
-func collectFrom(ctx context.Context, node string) (support.Files, error) {
+func collectFrom(ctx context.Context, dialer *ssh.Dialer, node string) (support.Files, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, reportTimeout, fmt.Errorf("timed out after %s", reportTimeout))
 	defer cancel()
-	conn, err := new(ssh.Dialer).Dial(ctx, ssh.Destination{Host: node})
+	conn, err := dialer.Dial(ctx, ssh.Destination{Host: node})
 	if err != nil {
 		return nil, err
 	}

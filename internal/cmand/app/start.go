@@ -225,7 +225,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 		},
 	}
 	o.Storage, o.Self.Storage = b.storage, &b.storageReport
-	o.Audit, o.Logins = auditHost{devices, n.host, watchdogSocket(p)}, &devices.Logins
+	o.Audit, o.Logins = auditHost{devices, n.host, watchdogSocket(p), nodeDialer(p)}, &devices.Logins
 	o.Self.AlignHeartbeats = true
 	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
 	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir

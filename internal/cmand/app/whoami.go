@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,6 +110,11 @@ func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 			me = n
 		}
 	}
+	if me == nil && c.HasSecondLink() { // the card of the first link may have failed
+		for _, n := range gather(ctx, forwardTime, nodes, s.ownerOfAltName, func(n *conf.Node) bool { return n != nil }) {
+			me = cmp.Or(me, n)
+		}
+	}
 	if me == nil {
 		me = c.LocalNode(s.hostname, slices.Concat(gather(ctx, reverseTime, texts, func(ctx context.Context, addr string) []string {
 			names, _ := s.reverse(ctx, addr) // an error means no name, or no response from a server
@@ -127,6 +133,17 @@ func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 		return nil, unresolvedError{fmt.Errorf("cannot resolve this node's own name %q; add it to /etc/hosts", me.Name)}
 	}
 	return me, nil
+}
+
+// ownerOfAltName returns n if this host has the address of its altname, and otherwise nil.
+func (s self) ownerOfAltName(ctx context.Context, n *conf.Node) *conf.Node {
+	for _, name := range n.AltNames {
+		addrs, _ := s.forward(ctx, name) // the last known address replaces an answer
+		if slices.ContainsFunc(append(addrs, s.known[name]), func(a netip.Addr) bool { return slices.Contains(s.addrs, a.Unmap()) }) {
+			return n
+		}
+	}
+	return nil
 }
 
 // gather runs one query per input concurrently, and returns the answers. It returns early once an answer

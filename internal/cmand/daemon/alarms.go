@@ -46,7 +46,7 @@ func (d *Daemon) followAlarms(ctx context.Context) {
 
 // linksDown keeps the previous result for each node about which corosync knows nothing.
 func (d *Daemon) linksDown(ctx context.Context, c *conf.Config, st cluster.Status) (down []cluster.Link) {
-	if !slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return len(n.AltNames) > 0 }) {
+	if !c.HasSecondLink() {
 		return nil
 	}
 	t, ok := d.tally(ctx)

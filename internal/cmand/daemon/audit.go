@@ -178,21 +178,29 @@ func (a *auditor) auditResults(ctx context.Context) (all wiring.Results) {
 }
 
 func (a *auditor) auditRoutes(ctx context.Context) (settled bool) {
-	problems := a.tryEssentialRoutes(ctx)
+	problems := a.tryEssentialRoutes(ctx, a.host.TryRoute)
 	return ctx.Err() == nil && a.amendAudit(ctx, func(own *cluster.Audit) { own.Paths = problems }) && len(problems) == 0
 }
 
-func (a *auditor) tryEssentialRoutes(ctx context.Context) map[string]string {
+// tryWithDetours returns an error only if a migration would fail.
+func (a *auditor) tryWithDetours(ctx context.Context, r audit.Route) error {
+	if err := a.host.TryRoute(ctx, r); !errors.As(err, new(cluster.Detour)) {
+		return err
+	}
+	return nil
+}
+
+func (a *auditor) tryEssentialRoutes(ctx context.Context, try func(context.Context, audit.Route) error) map[string]string {
 	v := a.devices.FenceView(ctx)
 	if v.Conf == nil {
 		return nil
 	}
 	routes := slices.DeleteFunc(audit.Essential(v.Conf, a.self), func(r audit.Route) bool { return !v.Members.Has(v.Conf.NodeByName(r.To).ID) })
-	return a.tryRoutes(ctx, v.Conf, routes)
+	return tryRoutes(ctx, v.Conf, routes, try)
 }
 
-func (a *auditor) tryRoutes(ctx context.Context, c *conf.Config, routes []audit.Route) map[string]string {
-	problems := audit.TryRoutes(ctx, routes, a.host.TryRoute)
+func tryRoutes(ctx context.Context, c *conf.Config, routes []audit.Route, try func(context.Context, audit.Route) error) map[string]string {
+	problems := audit.TryRoutes(ctx, routes, try)
 	for node, text := range problems {
 		problems[node] = c.Secrets.Redact(text)
 	}

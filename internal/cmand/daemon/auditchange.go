@@ -129,7 +129,7 @@ func (a *auditor) tryHere(ctx context.Context, q auditQuestion) (found auditAnsw
 		return known != nil && !c.members.Has(known.ID)
 	})
 	found.Found.Host = a.host.HostIdentity(ctx)
-	found.Problems = append(slices.Sorted(maps.Values(a.tryRoutes(ctx, c.next, routes))), a.host.MixedNetworks(ctx, self, c.newNodes())...)
+	found.Problems = append(slices.Sorted(maps.Values(tryRoutes(ctx, c.next, routes, a.host.TryRoute))), a.host.MixedNetworks(ctx, self, c.newNodes())...)
 	a.query(ctx, func() {
 		if m := a.core.Manager(); m != nil && m.LacksWatchdog(c.next, a.self) && !m.LacksWatchdog(c.active, a.self) {
 			found.Problems = append(found.Problems, cluster.NoWatchdog(self))

@@ -75,7 +75,7 @@ func (a *auditor) auditFor(ctx context.Context, q auditQuestion) answer {
 		a.auditFencing(ctx, true)
 		err = a.awaitAudit(ctx)
 	case q.Routes:
-		reply.Audit.Found.Paths = a.tryEssentialRoutes(ctx)
+		reply.Audit.Found.Paths = a.tryEssentialRoutes(ctx, a.tryWithDetours)
 		wait.Wake(a.routesDue)
 	case q.Guests:
 		var runs bool

@@ -40,7 +40,12 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 	began := time.Now()
 	var sentAt time.Time
 	var sent, last cluster.Progress
+	var detour string
 	here, err := x.Hypervisor.Migrate(ctx, vm, to.Name, func(p cluster.Progress) {
+		if p.Detour != "" {
+			detour = p.Detour
+			return
+		}
 		last = p
 		// Every message keeps corosync busy for 30 token rotations, so concurrent migrations report together.
 		period := time.Now().Truncate(progressTime)
@@ -58,6 +63,7 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 			"memory", fmt.Sprintf("%.0f MiB", mib), "rate", fmt.Sprintf("%.0f MiB/s", mib/took.Seconds()))
 	}
 	end := done(err)
+	end.Detour = detour
 	end.Running, end.Unstarted = here, err != nil && last.Processed == 0 && ctx.Err() == nil
 	if busy, ok := errors.AsType[cluster.BusyError](err); ok && here && !a.Force {
 		end.Busy = string(busy)

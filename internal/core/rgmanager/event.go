@@ -105,6 +105,8 @@ type (
 		Lacking bool `json:",omitempty"`
 		// Busy is set if the operation has not begun because the VM is busy, and says with what.
 		Busy string `json:",omitempty"`
+		// Detour is the name at which a Migrate has reached its target, because the usual network failed.
+		Detour string `json:",omitempty" since:"16"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 		Quiet   bool                     `json:",omitempty"` // part of an endless retry, so not logged

@@ -116,11 +116,16 @@ func (m *Manager) migrateNow(s *service) {
 	}
 }
 
+var whyDetour = reason.Define("detour", "over the other network, through SSH to {0}")
+
 // migrated handles the result of a Migrate. If the location of the VM is uncertain, it queries the source
 // and the target.
 func (m *Manager) migrated(s *service, ev Done) {
 	j := s.Job
 	s.PendingMigration = nil
+	if ev.Detour != "" && m.RecordsDetours() {
+		j.addReason(reason.New(whyDetour, ev.Detour))
+	}
 	if m.node(j.Target).down() { // the target was fenced while the VM may have been arriving there
 		m.ruleOut(s, j.Target, knownDown)
 	}

@@ -17,6 +17,7 @@ const (
 	featureLeaverWaits  = 16 // a leaving node keeps its vote while a lost node may return
 	featureWriteProof   = 16 // the members prove a write before a disk move pauses its guest
 	featureFenceRetry   = 16 // a failed power method is repeated while fence_watchdog waits
+	featureDetours      = 16 // the history says when a migration has used another network
 	featureServiceRetry = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
 )
 
@@ -35,6 +36,9 @@ func (m *Manager) speak(protocol int) {
 
 // ComparesSizes reports whether all members support featureSizes.
 func (m *Manager) ComparesSizes() bool { return m.protocol >= featureSizes }
+
+// RecordsDetours reports whether all members support featureDetours.
+func (m *Manager) RecordsDetours() bool { return m.protocol >= featureDetours }
 
 // BypassesSickHosts reports whether all members support featureSickHosts.
 func (m *Manager) BypassesSickHosts() bool { return m.protocol >= featureSickHosts }

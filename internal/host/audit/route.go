@@ -4,6 +4,7 @@ package audit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -84,8 +85,15 @@ func TryRoutes(ctx context.Context, routes []Route, try func(context.Context, Ro
 		_, err := wait.Call(ctx, func(ctx context.Context) (any, error) { return nil, try(ctx, r) })
 		return err
 	}) {
-		if r := routes[i]; err != nil {
-			problems[r.To] = strings.ToValidUTF8(fmt.Sprintf("VMs cannot migrate from %s to %s: %.400v", r.From, r.To, err), "")
+		r, format := routes[i], "VMs cannot migrate from %s to %s: %.400v"
+		if errors.As(err, new(cluster.Detour)) {
+			if problems[r.To] != "" {
+				continue
+			}
+			format = "the migration path from %s to %s does not work: %.400v"
+		}
+		if err != nil {
+			problems[r.To] = strings.ToValidUTF8(fmt.Sprintf(format, r.From, r.To, err), "")
 		}
 	}
 	return problems

@@ -56,16 +56,36 @@ func (e endpoint) knock(ctx context.Context) error {
 func (e endpoint) connect(ctx context.Context, port uint16) error {
 	c, err := (&net.Dialer{Timeout: knockTime}).DialContext(ctx, "tcp", netip.AddrPortFrom(e.address, port).String())
 	if err != nil {
-		return fmt.Errorf("cannot reach %s; open TCP ports %d to %d in its firewall: %w", e.address, e.first, e.last, err)
+		err = fmt.Errorf("cannot reach %s; open TCP ports %d to %d in its firewall: %w", e.address, e.first, e.last, err)
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return err
+		}
+		return noPath{err}
 	}
 	return c.Close()
 }
 
-// dropsPackets returns an error if a knock times out. libvirtd connects without a timeout, so dropped packets would
-// block it for two minutes. Other errors do not.
+// noPath is an error of a direct path whose network does not reach the target.
+type noPath struct{ error }
+
+func (e noPath) Unwrap() error { return e.error }
+
+// mayTunnel reports whether SSH replaces a direct path that has failed. That needs a second cluster link, which shows
+// that migrations should outlast the loss of a network.
+func mayTunnel(err error, dialer *ssh.Dialer, node string) bool {
+	return errors.As(err, new(noPath)) && len(linkNames(dialer, node)) > 0
+}
+
+// dropsPackets returns an error if a knock times out, or finds no host. libvirtd connects without a timeout, so dropped
+// packets would block it for two minutes.
 func (e endpoint) dropsPackets(ctx context.Context) error {
+	began := time.Now()
 	err := e.knock(ctx)
 	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+		return err
+	}
+	// A firewall that rejects the spare port gives the same error, but at once. A search for the neighbor takes seconds.
+	if errors.Is(err, syscall.EHOSTUNREACH) && time.Since(began) > time.Second {
 		return err
 	}
 	return nil
@@ -145,17 +165,17 @@ func directEndpoint(ctx context.Context, r remote, network netip.Prefix) (endpoi
 			return endpoint{p.Addr(), port("migration_port_min", 49152), port("migration_port_max", 49215)}, checkRoute(p.Addr(), network)
 		}
 	}
-	return endpoint{}, fmt.Errorf("the target has no address in migration_network %s", network)
+	return endpoint{}, noPath{fmt.Errorf("the target has no address in migration_network %s", network)}
 }
 
 func checkRoute(to netip.Addr, network netip.Prefix) error {
 	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9))) // sends no packet
 	if err != nil {
-		return fmt.Errorf("cannot reach %s in migration_network %s: %w", to, network, err)
+		return noPath{fmt.Errorf("cannot reach %s in migration_network %s: %w", to, network, err)}
 	}
 	defer c.Close()
 	if from := c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap(); !network.Contains(from) {
-		return fmt.Errorf("this node reaches %s from %s, which is not in migration_network %s", to, from, network)
+		return noPath{fmt.Errorf("this node reaches %s from %s, which is not in migration_network %s", to, from, network)}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
@@ -42,14 +43,18 @@ func CheckDirectPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node 
 	return err
 }
 
-// CheckRoute tests the SSH login of a VM's migration to a node, and then its direct path if it has one.
+// CheckRoute tests the SSH login of a VM's migration to a node, and then its direct path if it has one. An error is a
+// cluster.Detour if the migration would use a cluster link instead.
 func CheckRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) (login, direct error) {
 	return tryRoute(ctx, dialer, vm, node, false)
 }
 
-// CheckMigrationPath is like CheckRoute, and also connects to the node's libvirtd.
+// CheckMigrationPath is like CheckRoute, and also connects to the node's libvirtd. It accepts a detour.
 func CheckMigrationPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) error {
-	return cmp.Or(tryRoute(ctx, dialer, vm, node, true))
+	if err := cmp.Or(tryRoute(ctx, dialer, vm, node, true)); !errors.As(err, new(cluster.Detour)) {
+		return err
+	}
+	return nil
 }
 
 func tryRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string, withLibvirtd bool) (login, direct error) {
@@ -63,13 +68,30 @@ func tryRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string,
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err = checkTargetHost(ctx, conn, node); err == nil && withLibvirtd {
+	if err = checkTargetHost(ctx, conn, dialer, node); err == nil && withLibvirtd {
 		_, err = findLibvirtd(ctx, conn)
 	}
-	if err != nil || !vm.Memory.Direct {
+	if err != nil {
 		return err, nil
 	}
-	return nil, checkDirect(ctx, conn, vm.Memory, to.Host)
+	if vm.Memory.Direct {
+		direct = checkDirect(ctx, conn, vm.Memory, to.Host)
+	}
+	switch {
+	case mayTunnel(direct, dialer, node):
+		direct = cluster.Detour{Cause: direct}
+	case direct != nil:
+		return nil, direct
+	}
+	return mappingDetour(conn, to), direct
+}
+
+// mappingDetour returns a cluster.Detour if the name of migration_mapping or migration_uri was unreachable.
+func mappingDetour(conn *ssh.Conn, to ssh.Destination) error {
+	if isMapped := to.Node != "" && to.Host != to.Node; isMapped && conn.Detour() != "" {
+		return cluster.Detour{Cause: fmt.Errorf("cannot connect to %s", to.Host)}
+	}
+	return nil
 }
 
 func checkDirect(ctx context.Context, conn *ssh.Conn, path conf.MemoryPath, host string) error {

@@ -43,8 +43,11 @@ func CheckPeer(ctx context.Context, dialer *ssh.Dialer, c *conf.Config, node str
 		if err != nil {
 			return err
 		}
-		if err = checkTargetHost(ctx, conn, node); err == nil && machines {
+		if err = checkTargetHost(ctx, conn, dialer, node); err == nil && machines {
 			_, err = findLibvirtd(ctx, conn)
+		}
+		if err == nil {
+			err = mappingDetour(conn, to)
 		}
 		conn.Close()
 		if err != nil {
@@ -52,4 +55,17 @@ func CheckPeer(ctx context.Context, dialer *ssh.Dialer, c *conf.Config, node str
 		}
 	}
 	return nil
+}
+
+// CheckLink tests the SSH login to a node at one of its names.
+func CheckLink(ctx context.Context, node, name string) error {
+	to := ssh.Destination{Host: node}
+	if name != node {
+		to.Via = name
+	}
+	conn, err := new(ssh.Dialer).Dial(ctx, to)
+	if err == nil {
+		conn.Close()
+	}
+	return err
 }

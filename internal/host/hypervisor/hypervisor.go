@@ -62,6 +62,7 @@ type Host struct {
 	migrating   sync.Map                                                      // names of VMs with an outgoing migration
 	switchovers sync.Map                                                      // by VM name: the *switchover of an outgoing migration, until it is settled
 	dial        func(ctx context.Context, to ssh.Destination) (remote, error) // opens an SSH connection to a node
+	dialer      *ssh.Dialer
 	logins      logins
 	limits      limits
 	note        func(vm, text string)
@@ -101,9 +102,9 @@ func Open(o Options) *Host {
 		h.residents = openResidents(filepath.Join(o.RunDir, "residents"))
 		h.starts = openStartMarks(filepath.Join(o.RunDir, "starts"))
 	}
-	dialer := cmp.Or(o.SSH, new(ssh.Dialer))
+	h.dialer = cmp.Or(o.SSH, new(ssh.Dialer))
 	h.dial = func(ctx context.Context, to ssh.Destination) (remote, error) {
-		c, err := dialer.Dial(ctx, to)
+		c, err := h.dialer.Dial(ctx, to)
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@ import (
 // (qemu+ssh://%s/system) may add a user, a port, and libvirt's keyfile and no_verify parameters. The URI's
 // transport is ignored, because migrations always use SSH.
 func target(vm *conf.VM, node string) (ssh.Destination, error) {
-	to := ssh.Destination{Host: mapped(vm.Mapping, node)}
+	to := ssh.Destination{Host: mapped(vm.Mapping, node), Node: node}
 	u, err := vm.PeerURI(to.Host)
 	if u == nil {
 		return to, err

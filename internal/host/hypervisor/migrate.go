@@ -13,6 +13,7 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/ssh"
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 // unknown after that, the outcome is Uncertain. A copy that stays paused here is resumed or ended in the background.
 //
 // `progress`, if not nil, is called at the start, four times a second during the transfer, and at the end with the
-// guest's downtime.
+// guest's downtime. It is also called once with Progress.Detour, if the usual network is unreachable.
 func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) error {
 	if svc.VM == nil {
 		return &MigrateError{svc.Name, node, NoVM, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
@@ -95,11 +96,24 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	}
 	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit()), tunnelled: !svc.VM.Memory.Direct}
 	defer h.closeTunnel(after, t, j)
-	if err := checkTargetHost(ctx, t.ssh, node); err != nil {
+	if err := checkTargetHost(ctx, t.ssh, h.dialer, node); err != nil {
 		return StillHere, err
 	}
-	if flags, err = t.route(ctx, svc.VM.Memory, to.Host, flags, params); err != nil {
+	detour := ""
+	if conn, ok := t.ssh.(*ssh.Conn); ok {
+		detour = conn.Detour()
+	}
+	routed, err := t.route(ctx, svc.VM.Memory, to.Host, flags, params)
+	if mayTunnel(err, h.dialer, node) {
+		h.note(svc.Name, "migrating through SSH, because the direct path fails: "+err.Error())
+		j.tunnelled, detour = true, cmp.Or(detour, to.Host)
+		routed, err = t.route(ctx, conf.MemoryPath{}, to.Host, flags, params)
+	}
+	if flags = routed; err != nil {
 		return StillHere, err
+	}
+	if detour != "" && progress != nil {
+		progress(cluster.Progress{Detour: detour})
 	}
 	// `there` connects to the target's libvirtd through the same tunnel.
 	there := newConn("qemu+unix:///system?socket="+t.virt, h.limits)

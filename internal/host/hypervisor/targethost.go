@@ -14,9 +14,9 @@ import (
 // checkTargetHost returns an error if a connection has reached another host than a node, as through a mistake in
 // migration_mapping or in the SSH settings. The cluster would miss a VM that migrates there, and start it again.
 //
-// corosync binds to the address of the node's name, so only the node has it. A host that cannot list its addresses
+// corosync binds to the addresses of the node's names, so only the node has one. A host that cannot list its addresses
 // is accepted.
-func checkTargetHost(ctx context.Context, r remote, node string) error {
+func checkTargetHost(ctx context.Context, r remote, dialer *ssh.Dialer, node string) error {
 	conn, ok := r.(*ssh.Conn)
 	if !ok {
 		return nil
@@ -29,6 +29,10 @@ func checkTargetHost(ctx context.Context, r remote, node string) error {
 	}
 	if peer, _ := netip.ParseAddrPort(conn.RemoteAddr().String()); len(wanted) == 0 || isWanted(peer.Addr()) {
 		return nil
+	}
+	for _, name := range linkNames(dialer, node) {
+		more, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+		wanted = append(wanted, more...)
 	}
 	list, _ := conn.Output(ctx, ssh.Script("PATH=$PATH:/usr/sbin:/sbin; ip -o address show"), "")
 	var found []netip.Addr
@@ -43,3 +47,11 @@ func checkTargetHost(ctx context.Context, r remote, node string) error {
 }
 
 var listedAddress = regexp.MustCompile(`inet6? ([0-9a-f.:]+)`)
+
+// linkNames returns the names of a node that has a second link, and otherwise nil.
+func linkNames(dialer *ssh.Dialer, node string) []string {
+	if dialer == nil || dialer.Names == nil {
+		return nil
+	}
+	return dialer.Names(node)
+}

@@ -21,6 +21,14 @@ type Progress struct {
 	DirtyRate float64 `json:"dirty_rate,omitempty"` // bytes of memory that the guest changes per second; known from the second pass on
 	Pass      uint64  `json:"pass,omitempty"`       // number of the current pass over the guest's memory, starting at 1
 	Throttle  int     `json:"throttle,omitempty"`   // percent of the guest's CPU time that auto-converge withholds
+	Detour    string  `json:"-"`                    // the name at which SSH has reached the target, because the usual network failed
+}
+
+// Detour is the error of a migration path that does not work, but that a cluster link replaces.
+type Detour struct{ Cause error }
+
+func (d Detour) Error() string {
+	return d.Cause.Error() + "; migrations use SSH on a cluster link instead"
 }
 
 // Percent returns the share of the memory that is up to date on the target.

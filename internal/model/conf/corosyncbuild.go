@@ -11,12 +11,11 @@ import (
 func (c *Config) UnsupportedBy(version string) string {
 	const remedy = `; remove secauth from <totem> and restart all nodes`
 	features := strings.Fields(version)
-	twoLinks := slices.ContainsFunc(c.Nodes, func(n Node) bool { return len(n.AltNames) > 0 })
 	switch {
 	case c.Totem.SecAuth:
 	case slices.Contains(features, "enforce_encryption"):
 		return "this corosync requires encryption" + remedy
-	case slices.Contains(features, "without_udpu") && strings.HasPrefix(c.Transport, "udp") && !twoLinks:
+	case slices.Contains(features, "without_udpu") && strings.HasPrefix(c.Transport, "udp") && !c.HasSecondLink():
 		return "this corosync lacks the unencrypted transport " + c.Transport + remedy
 	}
 	return ""

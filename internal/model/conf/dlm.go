@@ -49,7 +49,7 @@ var plockAttributes = []Attribute{
 var dlmRules = []Rule{
 	{Element: "dlm", In: "cluster", Meaning: "Starts the distributed lock manager. Changed settings apply when a node next joins the cluster. An update with enable_fencing=0 is refused.", Children: "lockspace",
 		Attrs: append([]Attribute{
-			{"protocol", "tcp|detect|sctp", "", "tcp", "Transport for lock traffic. Only sctp uses the redundant link; detect means tcp. To change it, stop all nodes.", RHCS},
+			{"protocol", "tcp|detect|sctp", "", "tcp", "Transport for lock traffic. Only sctp uses the second link; with tcp, locks block while the first link is out. detect means tcp. To change it, stop all nodes.", RHCS},
 			{"log_debug", Flag, "", "0", "Enable the kernel's DLM debug messages.", RHCS},
 		}, plockAttributes...),
 		Other: "enable_fencing" + unreadNames("dlm")},

@@ -10,9 +10,10 @@ import (
 // Long is one long option of getopt_long(3). It is an alias for the short option Letter, or a long-only
 // option if Letter is 0.
 type Long struct {
-	Name   string
-	Letter byte
-	Arg    bool // takes an argument
+	Name     string
+	Letter   byte
+	Arg      bool // takes an argument
+	Optional bool // takes an argument only after an equals sign
 	// Newer is set for an option that must not make an abbreviation of the other options ambiguous.
 	Newer bool
 }
@@ -62,7 +63,7 @@ func longOption(word string, rest *[]string, longs []Long) (Option, error) {
 		}
 	}
 	switch {
-	case hasArg && !l.Arg:
+	case hasArg && !l.Arg && !l.Optional:
 		return Option{}, &LongError{fmt.Sprintf("option '--%s' doesn't allow an argument", l.Name)}
 	case !hasArg && l.Arg && len(*rest) == 0:
 		return Option{}, &LongError{fmt.Sprintf("option '--%s' requires an argument", l.Name)}

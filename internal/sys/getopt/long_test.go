@@ -7,8 +7,8 @@ import (
 
 // The words are those that glibc 2.36 prints.
 func TestParseLong(t *testing.T) {
-	longs := []Long{{"nodeid", 'n', true, false}, {"votes", 'v', true, false}, {"verbose", 'w', false, false}, {"no_ccs", 'C', false, false},
-		{"lsnodes", 0, false, false}, {"lsnode", 0, false, false}, {"addnode", 0, true, false}, {"addnodes", 0, true, false},
+	longs := []Long{{"nodeid", 'n', true, false, false}, {"votes", 'v', true, false, false}, {"verbose", 'w', false, false, false}, {"no_ccs", 'C', false, false, false},
+		{"lsnodes", 0, false, false, false}, {"lsnode", 0, false, false, false}, {"addnode", 0, true, false, false}, {"addnodes", 0, true, false, false},
 		{Name: "nodes", Newer: true}, {Name: "setup", Newer: true}}
 	for _, c := range []struct {
 		name string

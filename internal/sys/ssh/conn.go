@@ -27,7 +27,11 @@ type Conn struct {
 	transport *batchConn
 	redial    func() (*Conn, error) // logs in to the same host again
 	shut      func() bool           // reports whether sshd prohibits socket forwarding; cached
+	detour    string
 }
+
+// Detour returns the name at which the host was reached, if the requested one was unreachable, and otherwise "".
+func (c *Conn) Detour() string { return c.detour }
 
 // RoundTrip returns the lowest round-trip time that TCP has measured. It is 0 through a proxy.
 func (c *Conn) RoundTrip() (rtt time.Duration) {

@@ -30,12 +30,17 @@ type Destination struct {
 	Port string // if empty, the configured port
 	Key  string // private key file to log in with; if empty, the configured keys
 	Any  bool   // trust any host key, like StrictHostKeyChecking no
+	Node string // the name under which Dialer.Names knows the host, if that is not Host
+	Via  string // an address to connect to instead; the settings and the host key remain those of Host
 }
 
 // Dialer connects to other hosts as the current user's ssh command would. It is safe for concurrent use.
 type Dialer struct {
 	File string            // the only config file (ssh -F); if empty, the user and system files
 	Warn func(text string) // reports ignored content in a file, once until the warning changes; may be nil
+	// Names returns all names of the host that has a name. The first is the one that the SSH settings and known_hosts
+	// list. The others are tried if a name is unreachable. Names may be nil.
+	Names func(name string) []string
 
 	ssh    string // the ssh program; if empty, "ssh"
 	mu     sync.Mutex
@@ -63,6 +68,7 @@ func (d *Dialer) Dial(ctx context.Context, to Destination) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ssh to %s: %w", to.Host, err)
 	}
+	s.detours = func(ctx context.Context) []sshOptions { return d.detours(ctx, to) }
 	c, err := d.dial(ctx, s)
 	if err != nil {
 		return nil, fmt.Errorf("ssh to %s (%s@%s): %w", to.Host, s.user, net.JoinHostPort(s.host, s.port), err)
@@ -75,7 +81,11 @@ func (d *Dialer) settings(ctx context.Context, to Destination) (sshOptions, erro
 	if err != nil {
 		return sshOptions{}, err
 	}
-	return o.resolve(to)
+	s, err := o.resolve(to)
+	if to.Via != "" { // the settings that choose a path are meant for the other network
+		s.via, s.network, s.bind, s.device, s.proxy, s.jump = to.Via, "tcp", "", "", "", ""
+	}
+	return s, err
 }
 
 // dial logs in within s.timeout. It retries if the host closes the connection before sending its SSH
@@ -125,7 +135,7 @@ func (g *greeted) Read(b []byte) (int, error) {
 
 func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 	// Connect before loading keys, so that an unreachable host is reported in preference to key errors.
-	raw, err := d.connect(ctx, s)
+	raw, s, err := d.reach(ctx, s)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect: %w", err)
 	}
@@ -163,7 +173,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 		}
 		return nil, s.failure(raw, skipped, err)
 	}
-	c := &Conn{Client: ssh.NewClient(conn, channels, requests), transport: transport}
+	c := &Conn{Client: ssh.NewClient(conn, channels, requests), transport: transport, detour: s.detour}
 	c.shut = sync.OnceValue(c.forwardingProhibited)
 	c.redial = func() (*Conn, error) { return d.dial(context.Background(), s) }
 	go c.keepalive(keepaliveInterval, keepaliveTimeout)

@@ -37,7 +37,7 @@ func (d *Dialer) connect(ctx context.Context, s sshOptions) (net.Conn, error) {
 	} else if s.device != "" {
 		return s.connectFromDevice(ctx)
 	}
-	c, err := dialer.DialContext(ctx, s.network, net.JoinHostPort(s.host, s.port))
+	c, err := dialer.DialContext(ctx, s.network, net.JoinHostPort(cmp.Or(s.via, s.host), s.port))
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

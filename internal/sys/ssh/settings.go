@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"context"
 	"crypto/sha1"
 	"errors"
 	"fmt"
@@ -45,6 +46,10 @@ type sshOptions struct {
 	crypto       ssh.Config // Ciphers, KexAlgorithms and MACs
 	hostsCommand string     // KnownHostsCommand with its % tokens unexpanded, or "none"
 	tokens       map[byte]string
+
+	via     string                             // Destination.Via
+	detours func(context.Context) []sshOptions // for the host's other names; may be nil
+	detour  string                             // the other name for which these settings are
 }
 
 // resolve validates the options and converts them to the settings for a host.

@@ -44,6 +44,7 @@ func BenchmarkPulledCord(b *testing.B) {
 		{"hung-three", hang, timing.DeviceTimeout, 3, nil, nil},
 		{"hung-short", hang, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},
 		{"cord", pull, timing.DeviceTimeout, 2, nil, pacemakerWithSBD},
+		{"tutorial", pull, timing.DeviceTimeout, 2, asInTutorial, pacemakerWithSBD},
 		{"cord-three", pull, timing.DeviceTimeout, 3, nil, nil},
 		{"pdu", pull, timing.DeviceTimeout, 2, withPDU, pacemakerWithPDU},
 		{"short", pull, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},

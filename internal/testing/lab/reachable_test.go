@@ -17,9 +17,11 @@ const guestAddress = "192.168.30.50"
 // once, so an answer also proves that the guest has not restarted.
 type clientPair struct{ guestPair }
 
-func newClientPair(t *testing.T) clientPair {
+func newClientPair(t *testing.T) clientPair { return clientsOf(t, newWitnessPair(t)) }
+
+func clientsOf(t *testing.T, hosts *witnessPair, edits ...string) clientPair {
 	prereq.Programs(t, "qemu-ga", "ping")
-	p := clientPair{guestPair{newWitnessPair(t), sharePath("pair")}}
+	p := clientPair{guestPair{hosts, sharePath("pair")}}
 	must(t, ip(t.Context(), "link add guests type bridge\naddr add 192.168.30.1/24 dev guests\nlink set guests up\n"))
 	t.Cleanup(func() { _ = exec.Command("ip", "link", "del", "guests").Run() })
 	for _, h := range p.Hosts {
@@ -29,7 +31,7 @@ func newClientPair(t *testing.T) clientPair {
 	defineAgentGuest(t, p.host1, "web", p.dir)
 	const nic = "<interface type='bridge'><source bridge='%s'/><model type='virtio'/><rom enabled='no'/></interface>"
 	shell(t, p.host1, fmt.Sprintf(`sed "s,</devices>,`+nic+nic+`&," /root/web.xml | virsh define /dev/stdin`, "br0", "isolated"))
-	p.form(t)
+	p.form(t, edits...)
 	shell(t, p.host1, "virsh start web && ccs --addvm web --activate")
 	p.inGuest(t, "web", "mkdir /sbin; ln -s /bin/hwclock /sbin; "+ // the agent needs it to set the time
 		"for m in failover net_failover virtio_net; do insmod /$m.ko*; done; ip addr add "+guestAddress+"/24 dev eth0; ip link set eth0 up")

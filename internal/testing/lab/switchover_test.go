@@ -89,6 +89,9 @@ func (l *switchoverLab) strike(t *testing.T, at phase, f migrationFault) {
 		must(t, victim.Cut(t.Context(), Cluster))
 		release()
 		l.awaitFencing(t, struck)
+	case "one of two links":
+		must(t, victim.Cut(t.Context(), Cluster))
+		release()
 	case "power cut":
 		must(t, victim.PowerOff())
 		release()

@@ -1,0 +1,91 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/sys/netlink"
+	"fangnetz/internal/sys/ssh"
+	"fangnetz/internal/sys/wait"
+)
+
+// Network is an address of a host outside the network of its node name.
+type Network struct {
+	Address netip.Prefix
+	Flaw    string `json:",omitempty"` // why it is chosen only on request
+}
+
+func otherNetworks(ctx context.Context, q Question) (a Answer) {
+	a.resolve(ctx, append([]string{q.Self}, q.Nodes...))
+	links, err := netlink.Read()
+	var list []byte
+	if err == nil {
+		list, err = exec.CommandContext(ctx, "ip", "-o", "address", "show", "up", "primary", "scope", "global").Output()
+	}
+	if err != nil {
+		a.Problems = append(a.Problems, "cannot list its addresses: "+err.Error())
+	}
+	a.Networks = parseNetworks(string(list), links, a.Addresses[q.Self])
+	return a
+}
+
+// parseNetworks reads the output of ip -o address. `own` is the address of the node name.
+func parseNetworks(list string, links netlink.Links, own netip.Addr) (all []Network) {
+	cards := map[netip.Addr]string{}
+	for line := range strings.Lines(list) {
+		words := strings.Fields(line)
+		if len(words) < 4 {
+			continue
+		}
+		p, err := netip.ParsePrefix(words[3])
+		if err != nil {
+			continue
+		}
+		link, _ := links.Named(words[1])
+		cards[p.Addr()] = card(links, link)
+		if p.Addr().Is4() != own.Is4() || p.Contains(own) {
+			continue
+		}
+		n := Network{Address: p}
+		switch {
+		case links.Wiring(link) != netlink.Wired:
+			n.Flaw = words[1] + " has no connected network card"
+		case slices.Contains(words, "dynamic"):
+			n.Flaw = p.Addr().String() + " is a dynamic address"
+		}
+		all = append(all, n)
+	}
+	for i, n := range all {
+		if shared := cards[n.Address.Addr()]; shared == cards[own] {
+			all[i].Flaw = "both links would use " + shared
+		}
+	}
+	return all
+}
+
+// card returns the card or bond below a link.
+func card(all netlink.Links, l netlink.Link) string {
+	if uplinks := all.Uplinks(l); len(uplinks) > 0 {
+		return card(all, uplinks[0])
+	}
+	if parent, found := all.Named(l.Parent); found && l.Kind == "vlan" {
+		return card(all, parent)
+	}
+	return l.Name
+}
+
+func loginsVia(ctx context.Context, addresses map[string]string) (a Answer) {
+	nodes := slices.Sorted(maps.Keys(addresses))
+	login := func(node string) error { return dial(ctx, ssh.Destination{Host: node, Via: addresses[node]}, nil) }
+	for i, err := range wait.Map(nodes, len(nodes), login) {
+		if err != nil && !ssh.LacksKeys(err) { // the login by name reports missing keys
+			a.Problems = append(a.Problems, fmt.Sprintf("cannot log in to %s at %s: %v; open its SSH port on the second link", nodes[i], addresses[nodes[i]], err))
+		}
+	}
+	return a
+}
