@@ -76,16 +76,11 @@ func mayTunnel(err error, dialer *ssh.Dialer, node string) bool {
 	return errors.As(err, new(noPath)) && len(linkNames(dialer, node)) > 0
 }
 
-// dropsPackets returns an error if a knock times out, or finds no host. libvirtd connects without a timeout, so dropped
-// packets would block it for two minutes.
+// dropsPackets returns an error if a knock times out. libvirtd connects without a timeout, so dropped packets would
+// block it for two minutes. Other errors do not.
 func (e endpoint) dropsPackets(ctx context.Context) error {
-	began := time.Now()
 	err := e.knock(ctx)
 	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
-		return err
-	}
-	// A firewall that rejects the spare port gives the same error, but at once. A search for the neighbor takes seconds.
-	if errors.Is(err, syscall.EHOSTUNREACH) && time.Since(began) > time.Second {
 		return err
 	}
 	return nil
@@ -124,7 +119,11 @@ func (t *tunnel) route(ctx context.Context, path conf.MemoryPath, host string, f
 	if err != nil {
 		return 0, err
 	}
-	if err := e.dropsPackets(ctx); err != nil {
+	check := e.dropsPackets
+	if t.twoLinks { // SSH is better than an attempt that may fail
+		check = e.knock
+	}
+	if err := check(ctx); err != nil {
 		return 0, err
 	}
 	t.direct = e

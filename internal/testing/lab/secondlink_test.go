@@ -91,7 +91,7 @@ func TestCardOfGuestsAndLink(t *testing.T) {
 	prereq.Long(t)
 	for _, nodes := range []int{2, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			hosts := witnessPairIn(t, rack(t, nodes, programs(t)...))
+			hosts := witnessPairIn(t, rack(t, nodes, programs(t)...), "idle") // without a service, clustat shows no rgmanager
 			p := clientsOf(t, hosts, withAltNames(hosts.Hosts)...)
 			for _, link := range []Link{Cluster, Public} {
 				h, began := p.owner(t, "web"), time.Now()
@@ -119,10 +119,10 @@ func TestExplicitPathsComeFirst(t *testing.T) {
 	prereq.Long(t)
 	p := twoLinkCluster(t, 2)
 	defer p.spared(t, p.host1, p.guests[0])()
-	mapping := fmt.Sprintf("migration_mapping=%s:%s,%s:%s", p.host1.ClusterName(), p.host1.FQDN(), p.host2.ClusterName(), p.host2.FQDN())
-	for i, change := range []string{mapping, "migration_mapping= migration_transport=tcp migration_network=192.168.10.0/24"} {
+	mapping := fmt.Sprintf("vm:vm1 migration_mapping=%s:%s,%s:%s", p.host1.ClusterName(), p.host1.FQDN(), p.host2.ClusterName(), p.host2.FQDN())
+	for i, change := range []string{mapping, "vm:vm1 migration_mapping= && ccs --change rm migration_transport=tcp migration_network=192.168.10.0/24"} {
 		detours := fmt.Sprintf(`[ $(clustat --history vm:vm1 | grep -c 'other network') = %d ]`, i)
-		awaitScript(t, p.host1, "ccs --change vm:vm1 "+change)
+		awaitScript(t, p.host1, "ccs --change "+change)
 		p.migrateTo(t, p.host2, p.guests[0])
 		shell(t, p.host1, detours)
 		must(t, p.host1.Cut(t.Context(), Public))
