@@ -25,6 +25,9 @@ func (c *command) newNodes(operands []string) (nodes []*setup.Node, err error) {
 		n, err := setup.ParseNode(operand, c.q.asked["bmc-user"])
 		if err == nil && !n.HasBMC() && !c.q.has("no-bmc") {
 			err = fmt.Errorf("%q lacks the address of the BMC; write NODE=BMC%s", operand, c.noBMCHint())
+			if network, given := c.q.asked["second-link"]; given && network == "" {
+				err = fmt.Errorf("%w; the argument of --second-link is a network, such as 192.168.10.0/24", err)
+			}
 		}
 		nodes, problems = append(nodes, &n), append(problems, err)
 	}

@@ -49,6 +49,10 @@ func firewall(ctx context.Context, h *host, out *notes) error {
 		if link > 0 {
 			port = cmp.Or(h.Conf.AltPort, port)
 		}
+		effect := "cannot form a cluster"
+		if len(h.Node.AltNames) > 0 {
+			effect = fmt.Sprint("cannot use cluster link ", link)
+		}
 		for _, n := range h.Conf.Nodes {
 			if n.Name == h.Node.Name || link >= len(n.Names()) {
 				continue
@@ -59,11 +63,11 @@ func firewall(ctx context.Context, h *host, out *notes) error {
 			}
 			if chain := rules.drops(packet{device: d.Name, from: from, to: here, port: port}); chain != "" {
 				out.fault(h.open(chain, from, port, "saddr"),
-					"the firewall drops corosync traffic from %s (UDP port %d, chain %s), so the nodes cannot form a cluster", n.Name, port, chain)
+					"the firewall drops corosync traffic from %s (UDP port %d, chain %s), so the nodes %s", n.Name, port, chain, effect)
 			}
 			if chain := rules.drops(packet{device: d.Name, from: here, to: from, port: port, first: true}); chain != "" {
 				out.warn(h.open(chain, from, port, "daddr"),
-					"the firewall drops corosync traffic to %s unless that node sends first (UDP port %d, chain %s); if all nodes have this rule, they cannot form a cluster", n.Name, port, chain)
+					"the firewall drops corosync traffic to %s unless that node sends first (UDP port %d, chain %s); if all nodes have this rule, they %s", n.Name, port, chain, effect)
 			}
 		}
 	}

@@ -2,10 +2,12 @@ package lab
 
 import (
 	"fmt"
+	"io"
 	"os/exec"
 	"testing"
 	"time"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/testing/prereq"
 )
 
@@ -105,6 +107,23 @@ func TestCardOfGuestsAndLink(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestConsoleOnTheSecondLink(t *testing.T) {
+	prereq.Long(t)
+	p := newWitnessPair(t)
+	definePromptGuest(t, p.host2, sharePath("pair"))
+	p.form(t, withAltNames(p.Hosts)...)
+	shell(t, p.host2, "virsh start linux && ccs --addvm linux --activate")
+	awaitService(t, vmDeadline, "vm:linux", "started "+p.host2.ClusterName(), p.host1)
+	must(t, p.host2.Cut(t.Context(), Cluster))
+	stream, err := apiOf(p.host1).Console(t.Context(), wire.ConsoleRequest{Service: "vm:linux"})
+	must(t, err)
+	defer stream.Close()
+	greeting := make([]byte, 3)
+	if _, err := io.ReadFull(stream, greeting); err != nil || string(greeting) != "RFB" {
+		t.Errorf("the console sends %q, %v", greeting, err)
 	}
 }
 
