@@ -103,7 +103,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if conn, ok := t.ssh.(*ssh.Conn); ok {
 		detour = conn.Detour()
 	}
-	t.twoLinks = len(linkNames(h.dialer, node)) > 0
+	t.twoLinks = svc.VM.Memory.Direct && len(linkNames(h.dialer, node)) > 0
 	routed, err := t.route(ctx, svc.VM.Memory, to.Host, flags, params)
 	if mayTunnel(err, h.dialer, node) {
 		h.note(svc.Name, "migrating through SSH, because the direct path fails: "+err.Error())

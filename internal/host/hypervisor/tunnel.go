@@ -46,7 +46,7 @@ type tunnel struct {
 	virt      string   // local socket that leads to the target's libvirtd
 	mig       string   // local socket that leads to the target's QEMU, at the same path there
 	direct    endpoint // the destination of the memory; zero if it goes through SSH
-	twoLinks  bool     // the target has a second cluster link
+	twoLinks  bool     // a second cluster link can replace the direct path
 	listeners []net.Listener
 	wg        sync.WaitGroup
 	ctx       context.Context // canceled by tunnel.close
