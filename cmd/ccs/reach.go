@@ -144,7 +144,10 @@ func (c *command) linkNames(name string) []string {
 	if text := c.seen.Load(); text != nil {
 		return conf.LinkNamesIn(*text, name)
 	}
-	text, _ := conf.ReadFile(cmp.Or(c.q.asked["file"], defaultFile)) // without a file, a node has one name
+	text := c.was // -f may be a pipe, which cannot be read again
+	if text == nil {
+		text, _ = conf.ReadFile(defaultFile) // without a file, a node has one name
+	}
 	return conf.LinkNamesIn(text, name)
 }
 
