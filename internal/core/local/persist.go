@@ -108,10 +108,18 @@ func (c *Core) stepAside() {
 	if !c.replica.Manager().AwaitsUnsaved(ev) {
 		return
 	}
+	c.deferred = slices.DeleteFunc(c.deferred, isEviction) // its victim may have rejoined by the repair
 	if m, err := c.replica.Event(ev); err == nil {
 		m.Beat = c.timestamp()
 		c.emit(Send{Data: c.encode(m)}) // it does not wait like other events
 	}
+}
+
+func isEviction(e Effect) (evicts bool) {
+	if t, ok := e.(*Task); ok {
+		_, evicts = t.Action.(rgmanager.Evict)
+	}
+	return evicts
 }
 
 // OnlyRuns is rgmanager.Manager.OnlyRuns for this node. Until its probe has ended, it may be running any service.
