@@ -15,6 +15,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
 )
@@ -106,6 +107,26 @@ func (h *Host) streamsFor(svc conf.Service, wanted int) int {
 		h.note(svc.Name, "migrating in one stream despite migrate_options, because QEMU can crash if it loses a parallel stream of the direct path")
 	}
 	return 1
+}
+
+// chooseRoute is tunnel.route with a fallback from the direct path to SSH. It reports any detour to the job.
+func (h *Host) chooseRoute(ctx context.Context, t *tunnel, j *job, svc conf.Service, to ssh.Destination, flags libvirt.DomainMigrateFlags,
+	params *libvirt.DomainMigrateParameters) (libvirt.DomainMigrateFlags, error) {
+	detour := ""
+	if conn, ok := t.ssh.(*ssh.Conn); ok {
+		detour = conn.Detour()
+	}
+	t.twoLinks = svc.VM.Memory.Direct && len(linkNames(h.dialer, to.Node)) > 0
+	routed, err := t.route(ctx, svc.VM.Memory, to.Host, flags, params)
+	if mayTunnel(err, h.dialer, to.Node) {
+		h.note(svc.Name, "migrating through SSH, because the direct path fails: "+err.Error())
+		j.tunnelled, detour = true, cmp.Or(detour, to.Host)
+		routed, err = t.route(ctx, conf.MemoryPath{}, to.Host, flags, params)
+	}
+	if err == nil && detour != "" && j.progress != nil {
+		j.progress(cluster.Progress{Detour: detour})
+	}
+	return routed, err
 }
 
 // route sets the destination of the guest's memory in params, and returns the flags of the migration. `host` is

@@ -84,6 +84,7 @@ func TestTarget(t *testing.T) {
 				}
 				return
 			}
+			tt.want.Node = tt.node
 			if err != nil || got != tt.want {
 				t.Errorf("target = %+v, %v; want %+v", got, err, tt.want)
 			}

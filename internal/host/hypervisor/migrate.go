@@ -13,7 +13,6 @@ import (
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
-	"fangnetz/internal/sys/ssh"
 )
 
 const (
@@ -99,22 +98,8 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err := checkTargetHost(ctx, t.ssh, h.dialer, node); err != nil {
 		return StillHere, err
 	}
-	detour := ""
-	if conn, ok := t.ssh.(*ssh.Conn); ok {
-		detour = conn.Detour()
-	}
-	t.twoLinks = svc.VM.Memory.Direct && len(linkNames(h.dialer, node)) > 0
-	routed, err := t.route(ctx, svc.VM.Memory, to.Host, flags, params)
-	if mayTunnel(err, h.dialer, node) {
-		h.note(svc.Name, "migrating through SSH, because the direct path fails: "+err.Error())
-		j.tunnelled, detour = true, cmp.Or(detour, to.Host)
-		routed, err = t.route(ctx, conf.MemoryPath{}, to.Host, flags, params)
-	}
-	if flags = routed; err != nil {
+	if flags, err = h.chooseRoute(ctx, t, j, svc, to, flags, params); err != nil {
 		return StillHere, err
-	}
-	if detour != "" && progress != nil {
-		progress(cluster.Progress{Detour: detour})
 	}
 	// `there` connects to the target's libvirtd through the same tunnel.
 	there := newConn("qemu+unix:///system?socket="+t.virt, h.limits)

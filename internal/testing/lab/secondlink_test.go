@@ -45,12 +45,18 @@ func TestSecondLink(t *testing.T) {
 	wantOutput(t, p.host1, "clustat --history", "over the other network, through SSH to "+p.host2.Address(Public))
 }
 
-func TestLinkOutOfTwo(t *testing.T)   { testLinkOut(t, 2) }
-func TestLinkOutOfThree(t *testing.T) { testLinkOut(t, 3) }
+func TestLinkOutOfTwo(t *testing.T) {
+	prereq.Long(t)
+	testLinkOut(t, 2)
+}
+
+func TestLinkOutOfThree(t *testing.T) {
+	prereq.Long(t)
+	testLinkOut(t, 3)
+}
 
 // testLinkOut repairs host2, whose card of either link has failed. After a boot, that card has no address.
 func testLinkOut(t *testing.T, nodes int) {
-	prereq.Long(t)
 	p := twoLinkCluster(t, nodes)
 	h := p.host2
 	for number, link := range []Link{Cluster, Public} {
