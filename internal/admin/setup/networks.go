@@ -54,7 +54,7 @@ func parseNetworks(list string, links netlink.Links, own netip.Addr) (all []Netw
 		n := Network{Address: p}
 		switch {
 		case links.Wiring(link) != netlink.Wired:
-			n.Flaw = words[1] + " has no connected network card"
+			n.Flaw = words[1] + " is not known to lead to a network card"
 		case slices.Contains(words, "dynamic"):
 			n.Flaw = p.Addr().String() + " is a dynamic address"
 		}
