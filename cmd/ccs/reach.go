@@ -121,7 +121,8 @@ const defaultFile = "/etc/cluster/cluster.conf"
 
 // connect returns the named host: the local one, or a remote one over SSH.
 func (c *command) connect(ctx context.Context, name string) (host, error) {
-	if isHere(ctx, name) || slices.ContainsFunc(c.linkNames(name), func(other string) bool { return isHere(ctx, other) }) {
+	otherIsHere := func(other string) bool { return other != name && isHere(ctx, other) }
+	if isHere(ctx, name) || slices.ContainsFunc(c.linkNames(name), otherIsHere) {
 		h := here(defaultFile)
 		h.lastRead, h.seen = &c.lastRead, &c.seen
 		return h, nil

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
@@ -109,7 +108,8 @@ func (c *command) planSecondLink(ctx context.Context, p *preflight, nodes []*set
 	if len(p.reached()) < len(nodes) {
 		return ""
 	}
-	earlier, wanted := p.earlierConfig(ctx), c.q.has("second-link")
+	earlier, _ := p.earlierConfig(ctx)
+	wanted := c.q.has("second-link")
 	switch {
 	case earlier != nil && earlier.HasSecondLink() && c.q.asked["second-link"] == "":
 		for _, n := range nodes {
@@ -140,17 +140,6 @@ func (c *command) planSecondLink(ctx context.Context, p *preflight, nodes []*set
 		p.problems = append(p.problems, "the cluster exists without a second link; to add one, run "+commands+"ccs --sync --activate")
 	}
 	return fmt.Sprintf("The second cluster link is %s.", network.prefix)
-}
-
-// earlierConfig returns the first valid cluster.conf of the hosts, or nil.
-func (p *preflight) earlierConfig(ctx context.Context) *conf.Config {
-	for _, name := range p.reached() {
-		text, _ := p.hosts[name].read(ctx) // checkUnused reports an error
-		if earlier, err := backup.Load([]byte(text)); err == nil {
-			return earlier
-		}
-	}
-	return nil
 }
 
 // joinSecondLink gives a new node its address in the network of the members' altnames, or in the named one.

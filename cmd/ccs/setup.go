@@ -137,25 +137,31 @@ func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*set
 	return p, w, c.finishPreflight(ctx, p, config.Port, listeners)
 }
 
-// planFirstWitness is planWitness for a set-up that may be a repetition. It then keeps the earlier choice.
-func (p *preflight) planFirstWitness(ctx context.Context, name, place string) witnessPlan {
+// earlierConfig returns the first valid cluster.conf of the hosts, or nil, and the node that has it.
+func (p *preflight) earlierConfig(ctx context.Context) (earlier *conf.Config, node string) {
 	for _, node := range p.reached() {
 		text, _ := p.hosts[node].read(ctx) // checkUnused reports an error
-		earlier, err := backup.Load([]byte(text))
-		if err != nil || len(p.names) != 2 {
-			continue
+		if earlier, err := backup.Load([]byte(text)); err == nil {
+			return earlier, node
 		}
-		path := witnessOf(earlier)
-		if place != "" && !(witness.Owner{Cluster: name}).Names(place, path) {
-			break
-		}
-		if mayRun(ctx, p.hosts[node]) {
-			return witnessPlan{Choice: witness.Choice{Path: path}, kept: true}
-		}
-		place = cmp.Or(path, noWitness)
-		break
 	}
-	return p.planWitness(ctx, name, place, nil)
+	return nil, ""
+}
+
+// planFirstWitness is planWitness for a set-up that may be a repetition. It then keeps the earlier choice.
+func (p *preflight) planFirstWitness(ctx context.Context, name, place string) witnessPlan {
+	earlier, node := p.earlierConfig(ctx)
+	if earlier == nil || len(p.names) != 2 {
+		return p.planWitness(ctx, name, place, nil)
+	}
+	path := witnessOf(earlier)
+	if place != "" && !(witness.Owner{Cluster: name}).Names(place, path) {
+		return p.planWitness(ctx, name, place, nil)
+	}
+	if mayRun(ctx, p.hosts[node]) {
+		return witnessPlan{Choice: witness.Choice{Path: path}, kept: true}
+	}
+	return p.planWitness(ctx, name, cmp.Or(path, noWitness), nil)
 }
 
 // continuedText returns the file that release 0.6 wrote in place of `text`, if a host has it. A repeated --setup then

@@ -184,10 +184,7 @@ func (a *auditor) auditRoutes(ctx context.Context) (settled bool) {
 
 // tryWithDetours returns an error only if a migration would fail.
 func (a *auditor) tryWithDetours(ctx context.Context, r audit.Route) error {
-	if err := a.host.TryRoute(ctx, r); !errors.As(err, new(cluster.Detour)) {
-		return err
-	}
-	return nil
+	return cluster.UnlessDetour(a.host.TryRoute(ctx, r))
 }
 
 func (a *auditor) tryEssentialRoutes(ctx context.Context, try func(context.Context, audit.Route) error) map[string]string {

@@ -123,7 +123,7 @@ func TestDiskHangsWhenTheClusterForms(t *testing.T) {
 	})
 }
 
-// A disk that keeps hanging delays the services only briefly. Its node takes part again after the repair.
+// A hung disk delays the services only briefly. Its node can run services again after the repair.
 func TestDiskHangsForGood(t *testing.T) {
 	disks := disksOf(3)
 	onDisks(t, `<vm name="a"/>`, disks, func(t *testing.T, c *daemontest.Cluster) {

@@ -51,10 +51,7 @@ func CheckRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node strin
 
 // CheckMigrationPath is like CheckRoute, and also connects to the node's libvirtd. It accepts a detour.
 func CheckMigrationPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) error {
-	if err := cmp.Or(tryRoute(ctx, dialer, vm, node, true)); !errors.As(err, new(cluster.Detour)) {
-		return err
-	}
-	return nil
+	return cluster.UnlessDetour(cmp.Or(tryRoute(ctx, dialer, vm, node, true)))
 }
 
 func tryRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string, withLibvirtd bool) (login, direct error) {

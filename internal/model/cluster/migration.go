@@ -31,6 +31,14 @@ func (d Detour) Error() string {
 	return d.Cause.Error() + "; migrations use SSH on a cluster link instead"
 }
 
+// UnlessDetour returns the error of a migration path only if a migration would fail.
+func UnlessDetour(err error) error {
+	if errors.As(err, new(Detour)) {
+		return nil
+	}
+	return err
+}
+
 // Percent returns the share of the memory that is up to date on the target.
 func (p Progress) Percent() float64 {
 	if p.Total == 0 {
