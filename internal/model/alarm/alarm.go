@@ -31,6 +31,8 @@ type Alarm struct {
 	Text    string // a sentence without its full stop
 	// Node and Service say where the details are. Either may be empty.
 	Node, Service string
+	// Affects names the guests of an alarm that stands for several.
+	Affects []string
 	// Explained is set for a consequence of another alarm. It is not reported, but has not ended either.
 	Explained bool
 }

@@ -31,6 +31,7 @@ func (l *lister) protection(report cluster.Protection) {
 		explained := l.explains(r)
 		// A migration changes the node and the services of a risk, but not its kind.
 		a := l.add(Unprotected, string(r.Kind), r.String())
+		a.Affects = r.Services
 		if a.Node, a.Command, a.Explained = r.Node, riskCommands[r.Kind], explained; len(r.Services) == 1 {
 			a.Service = r.Services[0]
 		}
@@ -59,7 +60,7 @@ func (l *lister) explains(r cluster.Risk) bool {
 
 func (l *lister) capacity() {
 	if names := l.RunningUnmanaged(); len(names) > 0 {
-		l.add(GuestUnmanaged, l.Cluster.Name, "running, but not in cluster.conf: "+cluster.Abbreviate(names))
+		l.add(GuestUnmanaged, l.Cluster.Name, "running, but not in cluster.conf: "+cluster.Abbreviate(names)).Affects = names
 	}
 	for _, v := range l.Violations {
 		a := l.add(AntiAffinity, v.Group, "the "+v.Describe(l.nodeName(v.Node)))
