@@ -63,6 +63,14 @@ func (s *story) doctor(t *testing.T) {
 	for _, h := range s.Hosts { // systemctl disable corosync libvirt-guests
 		run(t, h, "sh", "-c", "rm -f /etc/systemd/system/*.wants/corosync.service /etc/systemd/system/*.wants/libvirt-guests.service /etc/rc?.d/S??corosync /etc/rc?.d/S??libvirt-guests")
 	}
+	s.doctorFindsNothing(t)
+	s.doctorFindsFaults(t)
+	// No event announces that a file was put back. A node that has noticed the faults reports them until its next
+	// check, which the doctor runs.
+	s.doctorFindsNothing(t)
+}
+
+func (s *story) doctorFindsNothing(t *testing.T) {
 	found, text := examine(t, s.host1, 2, 0)
 	for _, f := range found {
 		if f.Severity != "advice" {
@@ -72,7 +80,10 @@ func (s *story) doctor(t *testing.T) {
 	if strings.Contains(text, PowerPassword) {
 		t.Error("it tells a password")
 	}
+}
 
+// doctorFindsFaults plants faults on host2, and removes them again.
+func (s *story) doctorFindsFaults(t *testing.T) {
 	h := s.host2
 	broken := strings.Replace(Guest{Name: "vm1", Unit: 1}.XML(), "<memballoon", "<interface type='bridge'><source bridge='br9'/></interface>\n"+
 		"<disk type='block' device='disk'><source dev='/dev/vg_cluster/lv_vm1'/><target dev='vdb'/></disk><memballoon", 1)
@@ -104,7 +115,7 @@ func (s *story) doctor(t *testing.T) {
 	}
 	run(t, h, "chmod", "0666", confFile)
 	defer run(t, h, "chmod", "0640", confFile)
-	found, text = examine(t, s.host1, 2, 1)
+	found, text := examine(t, s.host1, 2, 1)
 	expect(t, found, text, []finding{
 		{"error", h.ClusterName(), "bridges", "bridge br9", "ip link add br9 type bridge"},
 		{"error", h.ClusterName(), "disks", "/dev/vg_cluster/lv_vm1", ""},
