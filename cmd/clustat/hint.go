@@ -112,7 +112,7 @@ func whyOff(s cluster.Service, past []cluster.Entry) string {
 		case e.Service != s.Name || e.To != 0:
 		case requested && e.By != "" && (e.Result == cluster.Success || e.Result == cluster.Warning):
 			return fmt.Sprintf("%s has requested that (%s)", e.By, at)
-		case e.By == "" && e.From != 0 && e.Reason != "" && e.What != "lend-disk" && e.What != "announce":
+		case e.By == "" && e.From != 0 && e.Reason != "" && e.What.Effect() != cluster.Remarks:
 			return fmt.Sprintf("%s (%s)", e.Reason, at)
 		}
 	}

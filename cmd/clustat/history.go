@@ -55,15 +55,15 @@ func renderHistory(w io.Writer, st cluster.Status, entries []cluster.Entry, colu
 	rows := [][]string{{"Date", "Time", "Took", "Service", "What", "From", "To", "By", "Result"}}
 	for _, e := range entries {
 		end := e.Result.String()
-		if why, ok := strings.CutPrefix(e.Reason, "overridden: "); ok && e.What == "fence" {
-			e.Reason = "overridden with fence_ack_manual (fencing was pending: " + why + ")"
+		if f := e.Fencing(); e.What == cluster.EntryFence && f.Kind == cluster.FencedByOverride && f.Cause != "" {
+			e.Reason = "overridden with fence_ack_manual (fencing was pending: " + f.Cause + ")"
 		}
 		if e.Reason != "" {
 			end += ": " + strings.Join(strings.Fields(e.Reason), " ")
 		}
 		began := time.UnixMilli(e.Began).In(zone)
 		rows = append(rows, []string{began.Format(time.DateOnly), began.Format(time.TimeOnly), took(e.Ended - e.Began),
-			cmp.Or(e.Service, "-"), e.What, node(e.From), node(e.To), cmp.Or(e.By, "-"), end})
+			cmp.Or(e.Service, "-"), string(e.What), node(e.From), node(e.To), cmp.Or(e.By, "-"), end})
 	}
 	widths := make([]int, len(rows[0]))
 	for _, row := range rows {
@@ -165,7 +165,7 @@ func renderHistoryJSON(w io.Writer, st cluster.Status, entries []cluster.Entry) 
 		History []jsonEntry `json:"history"`
 	}{1, []jsonEntry{}}
 	for _, e := range entries {
-		d.History = append(d.History, jsonEntry{float64(e.Began) / 1000, float64(e.Ended) / 1000, text(e.Service), e.What, text(e.By),
+		d.History = append(d.History, jsonEntry{float64(e.Began) / 1000, float64(e.Ended) / 1000, text(e.Service), string(e.What), text(e.By),
 			node(e.From), e.From, node(e.To), e.To, e.Result.String(), int(e.Result), e.Reason, failureJSON(st, e.Failure)})
 	}
 	encode(w, d)

@@ -67,7 +67,7 @@ func (c *command) followReboot(ctx context.Context, before cluster.Status, timeo
 func (c *command) rebootResult(ctx context.Context, v *rebootView) int {
 	history, _ := c.client.History(ctx, "") // without it, the result of a replaced plan stays unknown
 	for _, e := range history {
-		if v.plan != nil && e.What == "destroy" && e.Ended >= v.plan.Began {
+		if v.plan != nil && e.What == cluster.EntryDestroy && e.Ended >= v.plan.Began {
 			fmt.Fprintf(c.stderr, "Warning: %s: %s\n", e.Service, e.Reason)
 		}
 	}
@@ -91,7 +91,7 @@ func (c *command) rebootResult(ctx context.Context, v *rebootView) int {
 func completed(p *cluster.RebootPlan, entries []cluster.Entry) bool {
 	return !slices.ContainsFunc(p.Pending(), func(n cluster.RebootNode) bool {
 		return !slices.ContainsFunc(entries, func(e cluster.Entry) bool {
-			return (e.What == "reboot" || e.What == "reboot-skipped") && e.To == n.ID && e.Ended >= p.Began && e.Result == cluster.Success
+			return (e.What == cluster.EntryReboot || e.What == cluster.EntryRebootSkipped) && e.To == n.ID && e.Ended >= p.Began && e.Result == cluster.Success
 		})
 	})
 }

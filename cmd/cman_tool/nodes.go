@@ -47,12 +47,12 @@ func (c *command) nodes(ctx context.Context, q options) int {
 func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluster.Entry, zone *time.Location) {
 	last := -1
 	for i, e := range past {
-		if e.What == "fence" && e.To == n.ID && e.Result == cluster.Success {
+		if e.What == cluster.EntryFence && e.To == n.ID && e.Result == cluster.Success {
 			last = i
 		}
 	}
 	if last >= 0 {
-		fmt.Fprintf(w, "       Last fenced:   %-15s by %s\n", time.UnixMilli(past[last].Ended).In(zone).Format(time.DateTime), past[last].FencedBy())
+		fmt.Fprintf(w, "       Last fenced:   %-15s by %s\n", time.UnixMilli(past[last].Ended).In(zone).Format(time.DateTime), past[last].Fencing().Kind)
 	}
 	if st.AwaitsFencing(n.ID) {
 		fmt.Fprintln(w, "       Node has not been fenced since it went down")

@@ -112,8 +112,8 @@ func renderNodes(w io.Writer, st cluster.Status, domain cluster.FenceDomain, pas
 		var master cluster.NodeID
 		how := "none"
 		for _, e := range past {
-			if e.What == "fence" && e.To == n.ID && e.Result == cluster.Success {
-				master, how = e.From, e.FencedBy()
+			if e.What == cluster.EntryFence && e.To == n.ID && e.Result == cluster.Success {
+				master, how = e.From, string(e.Fencing().Kind)
 			}
 		}
 		fmt.Fprintf(w, "nodeid %d member %d victim %d last fence master %d how %s\n", n.ID, bit[domain.Members.Has(n.ID)], bit[domain.Victims.Has(n.ID)], master, how)
@@ -131,7 +131,7 @@ func (c *command) dump(ctx context.Context) int {
 		return c.die("dump: can't communicate with fenced")
 	}
 	for _, e := range past {
-		if e.What == "fence" || e.What == "unfence" {
+		if e.What == cluster.EntryFence || e.What == cluster.EntryUnfence {
 			fmt.Fprintf(c.stdout, "%d %s\n", e.Ended/1000, formatEntry(st, e))
 		}
 	}
@@ -140,11 +140,11 @@ func (c *command) dump(ctx context.Context) int {
 
 // formatEntry formats a history entry like a line in the log of RHCS's fenced.
 func formatEntry(st cluster.Status, e cluster.Entry) string {
-	text := e.What + " " + st.NodeName(e.To, "Node"+e.To.String())
+	text := string(e.What) + " " + st.NodeName(e.To, "Node"+e.To.String())
 	switch {
 	case e.Result != cluster.Success:
 		text += " failed"
-	case e.By != "" && e.FencedBy() == "override":
+	case e.What == cluster.EntryFence && e.Fencing().Kind == cluster.FencedByOverride:
 		text += " overridden by administrator intervention"
 	default:
 		text += " success"

@@ -176,7 +176,7 @@ func (c *consoles) connectConsole(ctx context.Context, r consoleRoute, reason st
 	if err != nil {
 		return display, err
 	}
-	if err = c.noteConsole(ctx, cluster.ConsoleOpened, r, reason); err != nil {
+	if err = c.noteConsole(ctx, cluster.EntryConsoleOpen, r, reason); err != nil {
 		display.Close()
 	}
 	return display, err
@@ -226,8 +226,8 @@ func (c *consoles) dropConsole(s *consoleStream) {
 
 // noteConsole writes an entry to the log and the history. Without quorum, or with a member of an older release,
 // only the log has it.
-func (c *consoles) noteConsole(ctx context.Context, what string, r consoleRoute, reason string) error {
-	c.log.Info(what, "service", r.service, "by", r.user, "owner", r.ownerName, "reason", reason)
+func (c *consoles) noteConsole(ctx context.Context, what cluster.EntryKind, r consoleRoute, reason string) error {
+	c.log.Info(string(what), "service", r.service, "by", r.user, "owner", r.ownerName, "reason", reason)
 	ctx, cancel := context.WithTimeoutCause(ctx, consoleNoteTime, errors.New("the history entry was not stored in time"))
 	defer cancel()
 	replicated := false
@@ -249,7 +249,7 @@ func (c *consoles) noteConsoleClosed(ended context.Context, r consoleRoute) {
 	if refusal, ok := errors.AsType[*wire.Refusal](context.Cause(ended)); ok {
 		reason = refusal.Message
 	}
-	_ = c.noteConsole(context.WithoutCancel(ended), cluster.ConsoleClosed, r, reason) // the log has the entry
+	_ = c.noteConsole(context.WithoutCancel(ended), cluster.EntryConsoleClose, r, reason) // the log has the entry
 }
 
 // Viewers asks the owner of a VM who is connected to its display.

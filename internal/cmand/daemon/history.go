@@ -59,6 +59,9 @@ func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history 
 			if reason := secrets.Redact(e.Reason); reason != e.Reason {
 				e.Reason, bare = reason, true
 			}
+			if f := e.Fence; f != nil { // the reason contains these texts
+				f.Cause, f.Error = secrets.Redact(f.Cause), secrets.Redact(f.Error)
+			}
 			h.entries = append(h.entries, e)
 		}
 		h.lines++
@@ -100,7 +103,7 @@ func (h *history) add(e cluster.Entry) {
 // count adds an entry to the totals. The caller holds h.mu.
 func (h *history) count(e cluster.Entry) {
 	of := cluster.Count{What: e.What, Service: e.Service, Result: e.Result}
-	if e.What == "fence" {
+	if e.What == cluster.EntryFence {
 		of.Node = e.To
 	}
 	c := h.counted[of]

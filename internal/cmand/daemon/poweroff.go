@@ -56,7 +56,7 @@ func (d *Daemon) powerOffRecorded(service string) bool {
 		return false
 	}
 	last := entries[len(entries)-1]
-	return last.What == "destroy" && last.From == d.self && now()-last.Ended < time.Minute.Milliseconds()
+	return last.What == cluster.EntryDestroy && last.From == d.self && now()-last.Ended < time.Minute.Milliseconds()
 }
 
 // stopFor stops a service. It destroys a suspended VM that may also run on another node, because a shutdown would
@@ -94,7 +94,7 @@ func (d *Daemon) shutDownAll() {
 
 func (d *Daemon) addPowerOffHistory(node cluster.NodeID, p powerOff) {
 	at := now()
-	d.history.add(cluster.Entry{Began: at, Ended: at, Service: p.Service, What: "destroy", From: node,
+	d.history.add(cluster.Entry{Began: at, Ended: at, Service: p.Service, What: cluster.EntryDestroy, From: node,
 		Result: cluster.Success, Reason: "forced power-off: " + d.conf().Secrets.Redact(p.Reason)})
 }
 

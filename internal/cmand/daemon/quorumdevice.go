@@ -68,7 +68,7 @@ func deviceEntry(c *conf.Config, before, after *cluster.QuorumDevice) *cluster.E
 		return nil
 	}
 	entry := func(good bool, format string, args ...any) *cluster.Entry {
-		e := &cluster.Entry{What: "vote", Reason: "the " + after.Title() + " " + fmt.Sprintf(format, args...)}
+		e := &cluster.Entry{What: cluster.EntryVote, Reason: "the " + after.Title() + " " + fmt.Sprintf(format, args...)}
 		if !good {
 			e.Result = cluster.Failure
 		}

@@ -94,7 +94,7 @@ func (g *startGuard) recordOverrides(ctx context.Context) {
 			return
 		}
 		r, err := g.request(ctx, func(id string) rgmanager.Event {
-			return rgmanager.Noted{ID: id, Entry: cluster.Entry{Service: "vm:" + o.Domain, What: "guard-override", By: g.userAtNode(o.By), From: g.self,
+			return rgmanager.Noted{ID: id, Entry: cluster.Entry{Service: "vm:" + o.Domain, What: cluster.EntryGuardOverride, By: g.userAtNode(o.By), From: g.self,
 				Reason: "a manual start was allowed at " + o.At.Format(time.DateTime)}}
 		})
 		if err == nil && r.Result == cluster.Success {
@@ -132,19 +132,19 @@ func (g *startGuard) checkDisks(ctx context.Context, c *conf.Config, service str
 
 // noteDisks adds to the history where a start has departed from the disks in a VM's definition.
 func (g *startGuard) noteDisks(ctx context.Context, service string, r vmrecord.Record) {
-	note := func(what string, result cluster.Result, text string) {
+	note := func(what cluster.EntryKind, result cluster.Result, text string) {
 		entry := cluster.Entry{Service: service, What: what, From: g.self, To: g.self, Result: result, Reason: text}
 		g.runOnLoop(ctx, func() []local.Effect { return g.core.Multicast(time.Now(), rgmanager.Noted{Entry: entry}) })
 	}
 	for _, d := range r.Replaced() {
-		note("replace-disk", cluster.Warning, d.Difference())
+		note(cluster.EntryReplaceDisk, cluster.Warning, d.Difference())
 	}
 	for _, image := range r.Ejected {
-		note("eject", cluster.Warning, "the CD drive is empty, because no node that can start the VM has "+image)
+		note(cluster.EntryEject, cluster.Warning, "the CD drive is empty, because no node that can start the VM has "+image)
 	}
 	for _, d := range r.Disks {
 		if d.Sliced != "" {
-			note("grow-disk", cluster.Success, "disk "+d.Target+" now uses all of "+d.Sliced+"; the slice of its move was removed")
+			note(cluster.EntryGrowDisk, cluster.Success, "disk "+d.Target+" now uses all of "+d.Sliced+"; the slice of its move was removed")
 		}
 	}
 }

@@ -153,7 +153,7 @@ func (c *Core) followBusy() {
 		c.endHold(h.ID)
 		c.reportHold(h.Service, rgmanager.HoldExpired)
 		if m != nil {
-			c.multicast(rgmanager.Noted{Entry: cluster.Entry{Service: h.Service, What: "hold", By: h.By, From: c.local, Result: cluster.Warning,
+			c.multicast(rgmanager.Noted{Entry: cluster.Entry{Service: h.Service, What: cluster.EntryHold, By: h.By, From: c.local, Result: cluster.Warning,
 				Reason: "the hold has reached its time limit; its command is still running"}})
 		}
 	}

@@ -121,7 +121,7 @@ type stall struct {
 // ringNote adds a message about the membership to this node's log and history.
 func (c *Core) ringNote(result cluster.Result, text string) {
 	c.log(LevelWarn, text)
-	c.emit(rgmanager.History{Entry: cluster.Entry{Began: c.timestamp(), Ended: c.timestamp(), What: "ring", From: c.local, Result: result, Reason: text}})
+	c.emit(rgmanager.History{Entry: cluster.Entry{Began: c.timestamp(), Ended: c.timestamp(), What: cluster.EntryRing, From: c.local, Result: result, Reason: text}})
 }
 
 // describe describes p for the log.

@@ -314,7 +314,7 @@ func (a Reply) String() string {
 }
 func (a History) String() string {
 	e := a.Entry
-	s := "history: " + e.What
+	s := "history: " + string(e.What)
 	if e.Service != "" {
 		s += " " + e.Service
 	}

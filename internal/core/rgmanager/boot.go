@@ -88,7 +88,7 @@ func (m *Manager) delayReadiness(s *service) {
 func (m *Manager) becomeReady(s *service) {
 	m.note(s.Owner, "notice", "%s is ready", s.name)
 	if len(s.successors) > 0 {
-		m.addHistory(cluster.Entry{Began: s.Changed, Service: s.name, What: "ready", To: s.Owner})
+		m.addEntry(cluster.Entry{Began: s.Changed, Service: s.name, What: cluster.EntryReady, To: s.Owner})
 	}
 	m.endBoot(s)
 }

@@ -103,9 +103,9 @@ func (m *Manager) followStop() {
 	m.Stopping = stopping
 	switch {
 	case stopping && len(m.strandedNodes()) > 0:
-		why := "stopping all services, because " + m.names(m.strandedNodes()) + " would have no quorum without " + m.names(m.nodesWhere((*node).withdraws))
+		why := reason.New(whyStranded, m.names(m.strandedNodes()), m.names(m.nodesWhere((*node).withdraws)))
 		m.note(0, "warning", "%s", why)
-		m.addHistory(cluster.Entry{What: "quorum", Reason: why})
+		m.addHistory(cluster.Entry{What: cluster.EntryQuorum}, why)
 	case !stopping && m.Quorate:
 		m.later(m.evaluate)
 	}
@@ -217,6 +217,6 @@ func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 func (m *Manager) reportDestroyed(s *service, id cluster.NodeID) {
 	if s.hasGuest() && s.Owner == id {
 		m.note(id, "warning", "Destroying %s without a shutdown, because this node has lost quorum", s.name)
-		m.addHistory(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: reason.New(whyDestroyed, m.nodeName(id)).String()})
+		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryDestroy, From: id}, reason.New(whyDestroyed, m.nodeName(id)))
 	}
 }

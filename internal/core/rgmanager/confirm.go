@@ -77,7 +77,7 @@ func (m *Manager) stillInRing(id cluster.NodeID) {
 		v.Tried = v.Tried[:i]
 	}
 	why := m.untrue(id)
-	m.note(v.By, "err", "fence %s: %s: %s", m.nodeName(id), describe(a), why)
+	m.note(v.By, "err", "fence %s: %s: %s", m.nodeName(id), a.Describe(), why)
 	v.User = ""
 	m.attempted(id, a, why)
 	v.Method++
@@ -99,11 +99,14 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 		n.apply(onFenced)
 	}
 	m.note(v.By, "notice", "fence %s success", m.nodeName(id))
-	why := v.Why.String()
-	if i := len(v.Tried) - 1; i >= 0 {
-		why += "; " + describe(v.Tried[i].Attempt)
+	report := cluster.FenceReport{Kind: cluster.FencedByAgent, Cause: v.Why.String()}
+	if v.User != "" {
+		report.Kind = cluster.FencedOnRequest
 	}
-	m.addHistory(cluster.Entry{Began: v.Since, What: "fence", By: v.User, From: v.By, To: id, Reason: why})
+	if i := len(v.Tried) - 1; i >= 0 {
+		report.Method, report.Device, report.Agent = v.Tried[i].Method, v.Tried[i].Device, v.Tried[i].Agent
+	}
+	m.addFenceHistory(cluster.Entry{Began: v.Since, By: v.User, From: v.By, To: id}, report)
 	// A victim of watchdog fencing does not count as powered off: the watchdog kills the workloads, and
 	// resets the host only if that fails.
 	own := v.Watchdog

@@ -95,7 +95,7 @@ func (m *Manager) awaitCapacity(s *service, online cluster.NodeIDs) {
 	if s.Job != nil {
 		s.Job.addReason(why)
 	} else {
-		m.addHistory(cluster.Entry{Service: s.name, What: string(start), Result: cluster.Failure, Reason: why.String()})
+		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryStart, Result: cluster.Failure}, why)
 	}
 }
 

@@ -76,11 +76,11 @@ func (m *Manager) setDiskMove(s *service, mv cluster.DiskMove) {
 	if s.DiskMove = &mv; mv.Active() {
 		return
 	}
-	e := cluster.Entry{Service: s.name, What: "move-disk", By: mv.By, From: mv.Node, To: mv.Node, Reason: mv.Describe()}
+	e := cluster.Entry{Service: s.name, What: cluster.EntryMoveDisk, By: mv.By, From: mv.Node, To: mv.Node}
 	if mv.Problem != "" {
-		e.Result, e.Reason = cluster.Failure, e.Reason+": "+mv.Problem
+		e.Result = cluster.Failure
 	}
-	m.addHistory(e)
+	m.addHistory(e, reason.Combine(whyDetail, reason.Literal(mv.Describe()), reason.Literal(mv.Problem)))
 }
 
 // abandonDiskMove ends the disk move of a VM that no longer runs on a node.

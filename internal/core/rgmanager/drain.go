@@ -194,7 +194,7 @@ func (m *Manager) endDrain(id cluster.NodeID, result cluster.Result, why string)
 	m.stopTimer(busyDrainTimer, id)
 	for _, r := range d.requests() {
 		m.do(Reply{On: r.From, ID: r.ID, Result: result, Problem: why})
-		m.addHistory(cluster.Entry{Began: d.Began, What: string(r.Verb), By: r.By, To: id, Result: result, Reason: why})
+		m.addHistory(cluster.Entry{Began: d.Began, What: r.Verb.Entry(), By: r.By, To: id, Result: result}, reason.Literal(why))
 	}
 }
 

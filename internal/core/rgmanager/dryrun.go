@@ -143,7 +143,7 @@ func (t *dryRun) take(actions []Action) {
 				t.reply = &a
 			}
 		case History:
-			if a.Entry.What == waitEntry {
+			if a.Entry.What == cluster.EntryWait {
 				t.Steps = append(t.Steps, a.Entry.Service+" "+a.Entry.Reason)
 			}
 		case Start, Stop, Migrate, Convalesce, Control:

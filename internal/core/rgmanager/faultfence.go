@@ -254,13 +254,13 @@ func (m *Manager) evict(id cluster.NodeID) {
 	} else if m.conf.HasWitness() { // after an eviction, the victim could win the witness
 		by = id
 	}
-	why := "fault_fencing: the node can neither run nor stop " + c.For
+	why := reason.New(whyEvicted, c.For)
 	m.note(0, "err", "evicting %s: %s", m.nodeName(id), why)
-	m.addHistory(cluster.Entry{What: "evict", From: by, To: id, Reason: why})
+	m.addHistory(cluster.Entry{What: cluster.EntryEvict, From: by, To: id}, why)
 	for _, s := range m.order {
 		endsToo := s.name != c.For && s.hasGuest() && s.MayRun.Has(id)
 		if endsToo {
-			m.addHistory(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: "ends with its node; " + why})
+			m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryDestroy, From: id}, reason.New(whyEndsWithNode, why))
 		}
 	}
 	m.do(Evict{On: by, Victim: id, Reset: by == id})

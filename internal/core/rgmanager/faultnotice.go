@@ -1,8 +1,9 @@
 package rgmanager
 
 import (
-	"fmt"
+	"math"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -47,10 +48,9 @@ func (c *comingFences) announce(s *service) {
 		return
 	}
 	c.announced = c.announced.With(f.Node)
-	text := fmt.Sprintf("fault_fencing will reset %s in %.0f s, if it still can neither run nor stop %s; to prevent that, run %s",
-		m.nodeName(f.Node), m.Timers[s.FaultTimer.N].For.Seconds(), s.name, f.Command)
-	m.note(0, "warning", "%s", text)
-	m.addHistory(cluster.Entry{Service: s.name, What: "announce", From: f.Node, Result: cluster.Warning, Reason: text})
+	why := reason.New(whyResetAnnounce, m.nodeName(f.Node), int(math.Round(m.Timers[s.FaultTimer.N].For.Seconds())), s.name, f.Command)
+	m.note(0, "warning", "%s", why)
+	m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryAnnounce, From: f.Node, Result: cluster.Warning}, why)
 }
 
 // sparingCommand returns the command after which fault_fencing does not act for a service.

@@ -66,7 +66,7 @@ func (m *Manager) checkFenceNode(id cluster.NodeID) {
 	if n.Online {
 		why := m.untrue(id).String()
 		m.note(0, "err", "fence_node %s: %s", m.nodeName(id), why)
-		m.addHistory(cluster.Entry{What: "fence", By: n.ManualFence.By, To: id, Result: cluster.Failure, Reason: why})
+		m.addFenceHistory(cluster.Entry{By: n.ManualFence.By, To: id, Result: cluster.Failure}, cluster.FenceReport{Kind: cluster.FencedOnRequest, Error: why})
 	}
 	n.ManualFence = nil
 }

@@ -122,7 +122,7 @@ func (m *Manager) replyNow(r *Request, result cluster.Result, owner cluster.Node
 func (m *Manager) replyWith(r *Request, reply Reply) {
 	reply.On, reply.ID = r.From, r.ID
 	m.do(reply)
-	m.addHistory(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: reply.Owner, To: r.Target, Result: reply.Result, Reason: reply.Problem})
+	m.addHistory(cluster.Entry{Service: r.Service, What: r.Verb.Entry(), By: r.By, From: reply.Owner, To: r.Target, Result: reply.Result}, reason.Literal(reply.Problem))
 }
 
 // answer replies to the request of a service's job. It does nothing for an automatic job. The reply to a request

@@ -10,9 +10,21 @@ import (
 	"fangnetz/internal/model/hardstop"
 )
 
-// addHistory adds an entry to the history on every node. The entry ends at the current time, which is also the
-// default for e.Began.
-func (m *Manager) addHistory(e cluster.Entry) {
+// addHistory adds an entry to the history on every node, and words its reason. The entry ends at the current time,
+// which is also the default for e.Began.
+func (m *Manager) addHistory(e cluster.Entry, why reason.Reason) {
+	e.Reason = why.Summary()
+	m.addEntry(e)
+}
+
+// addFenceHistory is addHistory for a fencing, or a failure of one.
+func (m *Manager) addFenceHistory(e cluster.Entry, r cluster.FenceReport) {
+	e.What, e.Fence, e.Reason = cluster.EntryFence, &r, r.String()
+	m.addEntry(e)
+}
+
+// addEntry adds an entry whose reason is already worded, or that needs none.
+func (m *Manager) addEntry(e cluster.Entry) {
 	if e.Began == 0 {
 		e.Began = m.Now
 	}
@@ -29,55 +41,63 @@ func (m *Manager) addJobHistory(s *service, j *job, r cluster.Result, owner clus
 		return // nothing has happened since the entry for the wait
 	}
 	if j.postponed {
-		m.addHistory(cluster.Entry{Service: s.name, What: "postpone", From: owner, To: j.Target, Reason: j.Fault.Summary()})
+		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryPostpone, From: owner, To: j.Target}, j.Fault)
 		return
 	}
 	if j.Retry && s.State == cluster.Stopped {
 		return // a failed retry is not recorded; the service's status shows the latest cause (its incident)
 	}
-	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.Summary(),
-		Failure: m.shownFailure(s, j.Began)}
-	if r == cluster.Success && j.foundRunning() { // the rating of the nodes has played no part
-		e.What, e.Reason = "adopt", "the service was already running"
-	}
+	what, why := j.outcome(r)
+	e := cluster.Entry{Began: j.Began, Service: s.name, What: what, From: j.From, To: owner, Result: r,
+		Failure: m.shownFailure(s, j.Began), Found: r == cluster.Success && j.foundRunning()}
 	if j.Request != nil {
 		e.By = j.Request.By
 	}
 	if r != cluster.Success && owner == 0 && j.Kind != stop && j.Kind != disable {
 		e.To = j.Node // the node where the job failed
 	}
-	m.addHistory(e)
+	m.addHistory(e, why)
 }
 
-// foundRunning reports whether an automatic start has found its service running.
+// outcome returns the kind and the reason of a finished job's entry.
+func (j *job) outcome(r cluster.Result) (cluster.EntryKind, reason.Reason) {
+	automatic := j.Kind == start && j.Request == nil
+	if automatic && r == cluster.Success && j.foundRunning() { // the rating of the nodes has played no part
+		return cluster.EntryAdopt, reason.New(whyAdopted)
+	}
+	return j.what(), j.Why
+}
+
+// foundRunning reports whether a start has found its service running.
 func (j *job) foundRunning() bool {
 	found := func(r reason.Reason) bool { return r.Code == whyFoundOn }
-	return j.Kind == start && j.Request == nil && slices.ContainsFunc(j.Why.Parts(), found)
+	starts := j.Kind == start || j.Kind == enable || j.Kind == enableByDomain
+	return starts && slices.ContainsFunc(j.Why.Parts(), found)
 }
 
-// what returns the name under which the job appears in the history.
-func (j *job) what() string {
+// what returns the kind of the job's history entry.
+func (j *job) what() cluster.EntryKind {
 	switch {
 	case j.Request != nil:
-		return string(j.Request.Verb)
+		return j.Request.Verb.Entry()
 	case j.Remedy:
-		return string(recovery)
+		return cluster.EntryRecover
 	case j.Kind == locateOnly && len(j.RunningOn) > 1:
-		return "doubled"
+		return cluster.EntryDoubled
 	case j.Kind == locateOnly:
-		return "adopt"
+		return cluster.EntryAdopt
 	case j.Drain != 0 && j.Drain == j.Target && j.Kind != recovery:
-		return "undrain"
+		return cluster.Undrain.Entry()
 	case j.Drain != 0 && j.Kind != recovery:
-		return "drain"
+		return cluster.Drain.Entry()
 	case j.balances():
-		return "balance"
+		return cluster.EntryBalance
 	case j.rebalances():
-		return string(cluster.Rebalance)
+		return cluster.Rebalance.Entry()
 	case j.Kind == migrate || j.Kind == relocate:
-		return "failback"
+		return cluster.EntryFailback
 	}
-	return string(j.Kind)
+	return cluster.EntryKind(j.Kind)
 }
 
 // Noted adds an entry to the history for something that one node has seen. The manager answers with a Reply.
@@ -92,7 +112,8 @@ func (e Noted) String() string {
 }
 
 func (m *Manager) noted(ev Noted) {
-	if m.addHistory(ev.Entry); ev.ID != "" {
+	m.addEntry(ev.Entry)
+	if ev.ID != "" {
 		m.do(Reply{On: ev.Entry.From, ID: ev.ID})
 	}
 }

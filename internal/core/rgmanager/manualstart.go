@@ -32,7 +32,7 @@ func (e ManualStart) String() string {
 
 func (m *Manager) manualStart(ev ManualStart) {
 	s := m.Services[ev.Service]
-	r := Request{ID: ev.ID, From: ev.From, Target: ev.From, Verb: "manual-start", Service: ev.Service}
+	r := Request{ID: ev.ID, From: ev.From, Target: ev.From, Verb: cluster.Verb(cluster.EntryManualStart), Service: ev.Service}
 	if !m.Quorate {
 		m.replyNow(&r, cluster.NoQuorum, 0, "this node has no quorum, and does not know where "+ev.Service+" runs")
 		return
@@ -42,7 +42,7 @@ func (m *Manager) manualStart(ev ManualStart) {
 		return
 	}
 	if ev.Borrows && !slices.ContainsFunc(ev.Rivals, m.needsDisks) {
-		m.addHistory(cluster.Entry{Service: s.name, What: "lend-disk", From: ev.From, Reason: "another domain uses a disk of the disabled VM"})
+		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryLendDisk, From: ev.From}, reason.New(whyDiskLent))
 		m.do(Reply{On: ev.From, ID: ev.ID})
 		return
 	}

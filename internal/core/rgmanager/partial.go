@@ -1,6 +1,9 @@
 package rgmanager
 
-import "fangnetz/internal/model/cluster"
+import (
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
 
 // partial records whether a service is running without some of its resources
 // (docs/dev/rhcs/services.md, "Independent and non-critical subtrees").
@@ -13,7 +16,7 @@ func (m *Manager) partial(ev Partial) {
 	if ev.Partial {
 		s.Failure = nil // an earlier failure is not the cause
 		m.failed(s, ev.Node, ev.Failure)
-		m.addHistory(cluster.Entry{Service: s.name, What: "degraded", From: ev.Node, To: ev.Node, Result: cluster.Failure, Reason: m.degradedCause(s)})
+		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryDegraded, From: ev.Node, To: ev.Node, Result: cluster.Failure}, reason.Literal(m.degradedCause(s)))
 	}
 	if s.Partial = ev.Partial; s.Partial {
 		m.note(ev.Node, "notice", "Note: Some non-critical resources were stopped during recovery.")

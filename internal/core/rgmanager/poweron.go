@@ -100,7 +100,7 @@ func (m *Manager) poweredOn(ev PoweredOn) {
 	m.PendingPowerOns = slices.Delete(m.PendingPowerOns, i, i+1)
 	if ev.Error != "" {
 		m.note(0, "err", "%s may still be off after fencing; switch it on manually: %s", m.nodeName(r.Victim), ev.Error)
-		m.addHistory(cluster.Entry{What: "power-on", From: r.By, To: r.Victim, Result: cluster.Failure, Reason: reason.Shorten(ev.Error)})
+		m.addHistory(cluster.Entry{What: cluster.EntryPowerOn, From: r.By, To: r.Victim, Result: cluster.Failure}, reason.Literal(ev.Error))
 	}
 }
 

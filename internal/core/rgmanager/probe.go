@@ -179,7 +179,7 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 		adoptable := s.Job == nil && s.State != cluster.Failed && !s.Want.disabled()
 		if adoptable && s.Owner != id && len(s.MayRun) == 1 {
 			m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
-			m.addHistory(cluster.Entry{Service: s.name, What: "adopt", From: s.Owner, To: id, Reason: "the service was already running"})
+			m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryAdopt, From: s.Owner, To: id}, reason.New(whyAdopted))
 			m.adopt(s, id)
 		}
 	case s.Owner == id && s.State == cluster.Started && s.Job == nil && !s.Frozen:

@@ -150,7 +150,7 @@ func (m *Manager) endRebalance(result cluster.Result, interruption string, skipp
 		lines = append(lines, v.Describe(m.nodeName(v.Node)))
 	}
 	m.do(Reply{On: r.Request.From, ID: r.Request.ID, Result: result, Problem: strings.Join(lines, "\n")})
-	m.addHistory(cluster.Entry{Began: r.Began, What: string(cluster.Rebalance), By: r.Request.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
+	m.addHistory(cluster.Entry{Began: r.Began, What: cluster.Rebalance.Entry(), By: r.Request.By, Result: result}, reason.Literal(strings.Join(lines, "; ")))
 }
 
 // bestImprovement returns the most useful migration that `suits` accepts; its service is nil if there is none.

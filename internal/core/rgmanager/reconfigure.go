@@ -114,11 +114,11 @@ func (m *Manager) lose(s *service) {
 		return
 	}
 	m.note(s.Owner, "notice", "%s removed from the config, but I am not stopping it.", s.name)
-	why := "the service is frozen and was left running"
+	why := reason.New(whyLeftFrozen)
 	if u := m.Update; u != nil && u.Release != nil && u.Release.Service == s.name {
-		why = "the VM was released"
+		why = reason.New(whyReleasedVM)
 	}
-	m.addHistory(cluster.Entry{Service: s.name, What: "remove", From: s.Owner, To: s.Owner, Reason: why})
+	m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryRemove, From: s.Owner, To: s.Owner}, why)
 	m.drop(s)
 	m.makeOrphan(s, orphan{Frozen: true, Resources: s.conf.Resources})
 }

@@ -1,11 +1,11 @@
 package rgmanager
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	"fangnetz/internal/core/epoch"
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -146,9 +146,9 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 	if lost.Hash == kept.Hash || lost.Term == 0 || m.Services[name] == nil {
 		return
 	}
-	text := fmt.Sprintf("the VM record on %s has changes that the cluster's record lacks, and is kept there as a copy; compare them with 'cmand record list %s'", losers, name)
-	m.note(0, "warning", "%s: %s", name, text)
-	m.addHistory(cluster.Entry{Service: name, What: "record", Result: cluster.Warning, Reason: text})
+	why := reason.New(whyRecordDiverged, losers, name)
+	m.note(0, "warning", "%s: %s", name, why)
+	m.addHistory(cluster.Entry{Service: name, What: cluster.EntryRecord, Result: cluster.Warning}, why)
 }
 
 // inventoryReported handles the list of VM records that a joining node has stored. A restored node knows which of its

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -63,8 +64,7 @@ func (m *Manager) devicesReplaced(ev DevicesReplaced) {
 		default:
 			continue // another request has been faster
 		}
-		m.addHistory(cluster.Entry{Service: s.name, What: "replace-disk", By: ev.By, From: ev.From,
-			Reason: fmt.Sprintf("%s is a new device (%s) on all nodes; it replaces %s", d.Path, d.New, d.Old)})
+		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryReplaceDisk, By: ev.By, From: ev.From}, reason.New(whyNewDevice, d.Path, d.New, d.Old))
 	}
 }
 

@@ -122,9 +122,9 @@ func (t *turn) committed() bool {
 }
 
 func (m *Manager) rebootRequested(r RebootRequest) {
-	what, handle := "reboot-request", m.queueReboots
+	what, handle := cluster.EntryRebootRequest, m.queueReboots
 	if r.Cancel {
-		what, handle = "cancel-reboot", m.cancelReboots
+		what, handle = cluster.EntryCancelReboot, m.cancelReboots
 	}
 	if !m.Quorate {
 		m.do(Reply{On: r.From, ID: r.ID, Result: cluster.NoQuorum})
@@ -132,7 +132,7 @@ func (m *Manager) rebootRequested(r RebootRequest) {
 	}
 	result, lines := handle(r)
 	m.do(Reply{On: r.From, ID: r.ID, Result: result, Problem: strings.Join(lines, "\n")})
-	m.addHistory(cluster.Entry{What: what, By: r.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
+	m.addHistory(cluster.Entry{What: what, By: r.By, Result: result}, reason.Literal(strings.Join(lines, "; ")))
 }
 
 // requestedNodes returns the nodes of a request. With All, the requesting node comes last, so that its terminal

@@ -106,14 +106,14 @@ func (m *Manager) enterStep(t *turn, step cluster.RebootStep) {
 }
 
 func (m *Manager) endTurn(t *turn, last cluster.RebootStep, why reason.Reason) {
-	entry := cluster.Entry{What: "reboot", By: t.By, To: t.Node, Reason: why.String()}
+	entry := cluster.Entry{What: cluster.EntryReboot, By: t.By, To: t.Node}
 	switch last {
 	case cluster.RebootSkipped:
-		entry.What = "reboot-skipped"
+		entry.What = cluster.EntryRebootSkipped
 	case cluster.RebootDropped:
-		entry.What = "reboot-cancelled"
+		entry.What = cluster.EntryRebootCancelled
 	}
-	m.addTurnHistory(t, entry)
+	m.addTurnHistory(t, entry, why)
 	*t = turn{Node: t.Node, By: t.By}
 	m.enterStep(t, last)
 }
@@ -123,14 +123,14 @@ func (m *Manager) failTurn(t *turn, why reason.Reason) {
 	m.resetStep()
 	m.intentChanged()
 	m.note(0, "err", "the rolling reboot is stopped: %s", m.rebootIncident())
-	m.addTurnHistory(t, cluster.Entry{What: "reboot", By: t.By, To: t.Node, Result: cluster.Failure, Reason: m.rebootIncident()})
+	m.addTurnHistory(t, cluster.Entry{What: cluster.EntryReboot, By: t.By, To: t.Node, Result: cluster.Failure}, reason.Literal(m.rebootIncident()))
 }
 
-func (m *Manager) addTurnHistory(t *turn, e cluster.Entry) {
+func (m *Manager) addTurnHistory(t *turn, e cluster.Entry, why reason.Reason) {
 	if t.Began != 0 {
 		e.Began = t.Began - m.Shift
 	}
-	m.addHistory(e)
+	m.addHistory(e, why)
 }
 
 // stepTime returns the timeout of a turn's step, or 0 if the step consists of jobs, which have their own.

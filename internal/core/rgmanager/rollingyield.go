@@ -68,7 +68,7 @@ func (m *Manager) yieldNode() bool {
 	n.Drained = false
 	m.intentChanged()
 	m.note(0, "warning", "rolling reboot: %s is no longer drained, because %s", m.nodeName(t.Node), why)
-	m.addHistory(cluster.Entry{What: string(cluster.Undrain), To: t.Node, Reason: why.String()})
+	m.addHistory(cluster.Entry{What: cluster.Undrain.Entry(), To: t.Node}, why)
 	if !m.Rolling.stopped() {
 		m.failTurn(t, why)
 	}

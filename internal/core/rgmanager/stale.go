@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"fangnetz/internal/core/epoch"
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -31,7 +32,7 @@ func (m *Manager) diskEpochRead(ev DiskEpoch) {
 	}
 	stamp := cluster.EpochStamp{Epoch: ev.Epoch, Missed: ev.Missed, Serial: ev.Serial}
 	if m.allBehindDisk(ev) {
-		m.warnStale("the quorum disk shows a later epoch than any node has, as after a restore; check that the VMs use their newest disks")
+		m.warnStale(reason.New(whyLaterEpoch))
 	}
 	m.Tracker.DiskRead(m.quorumView(), ev.Ring, stamp)
 	m.raiseSerial(stamp.Serial) // a quorum that continues from older state is current from now on
@@ -114,26 +115,25 @@ func (m *Manager) mayBeStale(latest uint64, forming bool) bool {
 	case epoch.Unproven:
 		m.warnStale(m.unprovenWarning())
 	case epoch.Wait:
-		m.warnStale("waiting: " + m.StaleProblem())
+		m.warnStale(reason.New(whyStaleWait, m.StaleProblem()))
 	}
 	return verdict == epoch.ReadDisk || verdict == epoch.Wait
 }
 
 // unprovenWarning says what a quorum risks that forms without proof.
-func (m *Manager) unprovenWarning() string {
+func (m *Manager) unprovenWarning() reason.Reason {
 	switch absent := m.nodesWhere(func(n *node) bool { return !n.isMember() }); {
 	case len(absent) > 0 && !m.Stale.Unreadable:
-		return fmt.Sprintf("continuing with config_version %d without %s; any changes to cluster.conf, service settings and VMs that are stored only there are not applied",
-			m.conf.Version, m.names(absent))
+		return reason.New(whyWithoutNodes, m.conf.Version, m.names(absent))
 	case m.Stale.DiskRead:
-		return "continuing without the later changes that the quorum disk shows"
+		return reason.New(whyWithoutChanges)
 	}
-	return "continuing without reading the quorum disk, so a restore of the nodes would go unnoticed"
+	return reason.New(whyWithoutDisk)
 }
 
-func (m *Manager) warnStale(text string) {
-	m.note(0, "warning", "Quorum: %s", text)
-	m.addHistory(cluster.Entry{What: "quorum", Result: cluster.Warning, Reason: text})
+func (m *Manager) warnStale(why reason.Reason) {
+	m.note(0, "warning", "Quorum: %s", why)
+	m.addHistory(cluster.Entry{What: cluster.EntryQuorum, Result: cluster.Warning}, why)
 }
 
 // StaleProblem explains why the members are waiting, and what the administrator can do. It

@@ -1,7 +1,7 @@
 package rgmanager
 
 import (
-	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -119,15 +119,12 @@ func (m *Manager) startInOrder(s *service) {
 	m.freeSlot()
 	text := cluster.WaitText(j.Awaits)
 	m.note(j.Node, "notice", "%s %s", s.name, text)
-	m.addHistory(cluster.Entry{Service: s.name, What: waitEntry, To: j.Node, Reason: text})
+	m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryWait, To: j.Node}, reason.Literal(text))
 	for _, r := range s.Queue {
 		m.later(func() { m.request(r) })
 	}
 	s.Queue = nil
 }
-
-// waitEntry is the name of a wait in the history.
-const waitEntry = "wait"
 
 // withdrawStart ends the job of a waiting service. The service is placed again unless a request prevents that.
 func (m *Manager) withdrawStart(s *service) {
@@ -203,12 +200,12 @@ func (m *Manager) timeTurn(s *service) {
 
 // turnOver handles the expiry of ready_timeout.
 func (m *Manager) turnOver(s *service) {
-	text := fmt.Sprintf("not ready within its ready_timeout of %.0f s", s.guest().ReadyTimeout.Seconds())
+	why := reason.New(whyNotReadyInTime, int(math.Round(s.guest().ReadyTimeout.Seconds())))
 	if names := s.delayed(); len(names) > 0 {
-		text = reason.Shorten(text + "; it no longer delays " + strings.Join(names, ", "))
+		why = reason.New(whyNoLongerDelays, why, strings.Join(names, ", "))
 	}
-	m.note(0, "warning", "%s is %s", s.name, text)
-	m.addHistory(cluster.Entry{Service: s.name, What: "ready", To: s.Owner, Result: cluster.Warning, Reason: text})
+	m.note(0, "warning", "%s is %s", s.name, why.Summary())
+	m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryReady, To: s.Owner, Result: cluster.Warning}, why)
 	s.Turn = startTurn{Over: true}
 	s.Unready = s.Unready || s.booting() && s.Boot.Delay == (Op{})
 	m.endBoot(s)

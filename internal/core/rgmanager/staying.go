@@ -7,6 +7,7 @@ import (
 
 	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/fencewait"
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -65,9 +66,9 @@ func (m *Manager) mayExit(id cluster.NodeID) bool {
 	case n.CatchUpBy == 0:
 		n.CatchUpBy = m.Now + catchUpTime.Milliseconds()
 	case m.Now >= n.CatchUpBy:
-		why := m.nodeName(id) + " leaves although the VM records are not stored on " + m.names(behind) + "; check the state directory there"
+		why := reason.New(whyRecordsBehind, m.nodeName(id), m.names(behind))
 		m.note(0, "warning", "%s", why)
-		m.addHistory(cluster.Entry{What: "record", From: id, Result: cluster.Warning, Reason: why})
+		m.addHistory(cluster.Entry{What: cluster.EntryRecord, From: id, Result: cluster.Warning}, why)
 		return true
 	}
 	return false

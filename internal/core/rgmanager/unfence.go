@@ -91,7 +91,7 @@ func (m *Manager) unfenced(ev Unfenced) {
 	if ev.Error != "" {
 		m.note(ev.Node, "err", "unfence %s failed: %s", m.nodeName(ev.Node), ev.Error)
 		if n.Problem.Text != ev.Error {
-			m.addHistory(cluster.Entry{What: "unfence", To: ev.Node, By: ev.User, Result: cluster.Failure, Reason: ev.Error})
+			m.addHistory(cluster.Entry{What: cluster.EntryUnfence, To: ev.Node, By: ev.User, Result: cluster.Failure}, reason.Literal(ev.Error))
 		}
 		n.apply(onUnfenceRequired)
 		n.Problem = reason.Literal(ev.Error)
@@ -103,7 +103,7 @@ func (m *Manager) unfenced(ev Unfenced) {
 		return
 	}
 	m.note(ev.Node, "notice", "unfence %s success", m.nodeName(ev.Node))
-	m.addHistory(cluster.Entry{What: "unfence", To: ev.Node, By: ev.User})
+	m.addEntry(cluster.Entry{What: cluster.EntryUnfence, To: ev.Node, By: ev.User})
 	m.stopTimer(unfenceTimer, ev.Node)
 	n.apply(onUnfenced)
 	n.Registered, n.Problem = true, reason.Reason{}

@@ -217,15 +217,16 @@ func (m *Manager) updateNext() {
 	}
 	reply := Reply{On: u.From, ID: u.ID, From: u.Old, To: u.Version}
 	reply.Errors = mapValues(u.Errors, reason.Reason.String)
-	entry := cluster.Entry{Began: u.Began, What: "update", By: u.By, From: u.From, Reason: fmt.Sprintf("version %d to %d", u.Old, u.Version)}
+	entry := cluster.Entry{Began: u.Began, What: cluster.EntryUpdate, By: u.By, From: u.From, Version: u.Version}
+	why := reason.New(whyVersions, u.Old, u.Version)
 	for _, id := range slices.Sorted(maps.Keys(u.Errors)) {
-		entry.Reason += fmt.Sprintf(", %s: %s", m.nodeName(id), u.Errors[id])
+		why = reason.New(whyComma, why, reason.New(whyDetail, m.nodeName(id), u.Errors[id]))
 	}
 	if !u.Active && len(u.Errors) == 0 {
 		c, _ := parse(u.Text) // the text parsed successfully when it was proposed
 		reply.Problem = cmp.Or(m.releaseObstacle(u.Release), m.rejectReason(c))
 		if reply.Problem != "" { // the cluster has changed since the proposal
-			entry.Reason += ": " + reply.Problem
+			why = reason.New(whyDetail, why, reply.Problem)
 		}
 	}
 	switch failed := len(u.Errors) > 0 || reply.Problem != ""; {
@@ -255,5 +256,5 @@ func (m *Manager) updateNext() {
 	m.Update = nil
 	m.do(reply)
 	entry.Result = reply.Result
-	m.addHistory(entry)
+	m.addHistory(entry, why)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -245,7 +246,7 @@ func (m *Manager) recordRestored(ev RecordRestored) {
 		reply.Result, reply.Problem = cluster.Failure, fmt.Sprintf("%s may be running; disable it first with 'clusvcadm -d %s'", name, name)
 	default:
 		m.nextGeneration(ev.Change)
-		m.addHistory(cluster.Entry{Service: name, What: "restore", By: ev.By, Reason: "VM record " + ev.Copy})
+		m.addHistory(cluster.Entry{Service: name, What: cluster.EntryRestore, By: ev.By}, reason.New(whyRestored, ev.Copy))
 	}
 	m.do(reply)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -55,5 +56,5 @@ func (m *Manager) expected(ev Expected) {
 	m.ExpectedOverride = ev.Votes
 	m.Tracker.Override(m.quorumView())
 	m.note(0, "warning", "expected votes set to %d by %s", ev.Votes, ev.By)
-	m.addHistory(cluster.Entry{What: "expected", By: ev.By, Reason: cluster.Plural(ev.Votes, "vote")})
+	m.addHistory(cluster.Entry{What: cluster.EntryExpected, By: ev.By}, reason.Literal(cluster.Plural(ev.Votes, "vote")))
 }

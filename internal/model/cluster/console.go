@@ -5,12 +5,6 @@ import (
 	"io"
 )
 
-// The values of Entry.What for a console.
-const (
-	ConsoleOpened = "console-open"
-	ConsoleClosed = "console-close"
-)
-
 // Display is a connection to the VNC server of a VM (RFC 6143), which asks for no password.
 type Display struct {
 	io.ReadWriteCloser

@@ -15,10 +15,10 @@ type Counters struct {
 
 // Count is the number of history entries with the same operation, service, node and result.
 type Count struct {
-	What    string  `json:"what"`
-	Service string  `json:"service,omitempty"`
-	Node    NodeID  `json:"node,omitempty"` // for fencing, the fenced node
-	Result  Result  `json:"result"`
-	Number  int     `json:"number"`
-	Seconds float64 `json:"seconds"` // total duration of these operations
+	What    EntryKind `json:"what"`
+	Service string    `json:"service,omitempty"`
+	Node    NodeID    `json:"node,omitempty"` // for fencing, the fenced node
+	Result  Result    `json:"result"`
+	Number  int       `json:"number"`
+	Seconds float64   `json:"seconds"` // total duration of these operations
 }

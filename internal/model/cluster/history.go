@@ -1,36 +1,27 @@
 package cluster
 
-import "strings"
-
 // Entry records one operation that completed, failed or was refused. It is one line of clustat --history.
 type Entry struct {
-	Began   int64  `json:"began"` // Began and Ended are in milliseconds since the epoch
-	Ended   int64  `json:"ended"`
-	Service string `json:"service,omitempty"` // full name; empty if the entry concerns a node or the cluster
-	// What is the operation: a clusvcadm verb, or one of the other terms that clustat(8) lists.
-	What   string `json:"what"`
-	By     string `json:"by,omitempty"` // the requesting user and node, e.g. root@node1; empty if cmand initiated it
-	From   NodeID `json:"from,omitempty"`
-	To     NodeID `json:"to,omitempty"` // for fencing, the fenced node
-	Result Result `json:"result"`
-	Reason string `json:"reason,omitempty"` // why the operation ran, and what went wrong
+	Began   int64     `json:"began"` // Began and Ended are in milliseconds since the epoch
+	Ended   int64     `json:"ended"`
+	Service string    `json:"service,omitempty"` // full name; empty if the entry concerns a node or the cluster
+	What    EntryKind `json:"what"`
+	By      string    `json:"by,omitempty"` // the requesting user and node, e.g. root@node1; empty if cmand initiated it
+	From    NodeID    `json:"from,omitempty"`
+	To      NodeID    `json:"to,omitempty"` // for fencing, the fenced node
+	Result  Result    `json:"result"`
+	Reason  string    `json:"reason,omitempty"` // why the operation ran, and what went wrong; only for display
 	// NodeName is the name of node To, in an entry about a node. It stays available after the node is
 	// removed from the cluster.
 	NodeName string `json:"node_name,omitempty"`
 	// Failure is the latest resource failure of the service during the operation, or nil.
 	Failure *ResourceFailure `json:"failure,omitempty"`
-}
-
-// FencedBy returns the RHCS term for how the node of a fence entry was fenced: "agent", "external" for
-// fence_node, or "override" for an administrator's acknowledgement.
-func (e Entry) FencedBy() string {
-	switch {
-	case e.By == "":
-		return "agent"
-	case strings.HasSuffix(e.By, "(fence_node)"):
-		return "external"
-	}
-	return "override"
+	// Found is set if a start has found the service running on To, so that no node was chosen.
+	Found bool `json:"found,omitempty" since:"16"`
+	// Version is the config_version that an update has proposed. Read it through Entry.NewVersion.
+	Version int `json:"config_version,omitempty" since:"16"`
+	// Fence is set for EntryFence since release 0.9. Read it through Entry.Fencing.
+	Fence *FenceReport `json:"fence,omitempty" since:"16"`
 }
 
 // Candidate rates a node as a target for a service.

@@ -46,7 +46,7 @@ func fenceCause(e cluster.Entry) Cause {
 		c.Reason = device[1]
 	}
 	switch {
-	case e.FencedBy() == "override":
+	case e.Fencing().Kind == cluster.FencedByOverride:
 		c.Means = "by the acknowledgement of " + e.By
 		c.Reason = strings.TrimPrefix(strings.TrimPrefix(e.Reason, "overridden"), ": ")
 	case e.By != "":

@@ -293,6 +293,9 @@ func (p *process) carryOut(effects []local.Effect) {
 			}
 		case rgmanager.History:
 			s.noteOverride(p, e.Entry)
+			if !e.Entry.What.Known() {
+				panic("cluster.EntryKinds lacks " + e.Entry.What)
+			}
 		case rgmanager.Reply:
 			s.replied(p, e)
 		case local.ConfigActivated:

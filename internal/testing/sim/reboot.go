@@ -139,7 +139,7 @@ func (h powerSwitch) PowerOn(ctx context.Context, c *conf.Config, id cluster.Nod
 
 // noteOverride remembers that a process has accepted an administrator's word that a node is off.
 func (s *Sim) noteOverride(p *process, e cluster.Entry) {
-	if e.What == "fence" && e.FencedBy() == "override" {
+	if e.What == cluster.EntryFence && e.Fencing().Kind == cluster.FencedByOverride {
 		s.reboots.overridden[override{p, e.To, s.host(e.To).Boots}] = true
 		delete(s.reboots.owed, e.To)
 	}

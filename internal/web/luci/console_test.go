@@ -204,7 +204,7 @@ func TestConsoleEndsWithItsSession(t *testing.T) {
 		var got []string
 		for _, e := range past {
 			if strings.HasSuffix(e.By, user) {
-				got = append(got, e.What)
+				got = append(got, string(e.What))
 			}
 		}
 		return slices.Equal(got, []string{"console-open", "console-open", "console-close", "console-close"})

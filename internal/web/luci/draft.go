@@ -246,9 +246,8 @@ func (q *request) discard() error {
 // author returns the user who activated a version, or "" if the history does not record it.
 func author(past []cluster.Entry, version int) string {
 	for _, e := range slices.Backward(past) {
-		var from, to int
-		activated := e.What == "update" && (e.Result == cluster.Success || e.Result == cluster.Warning)
-		if _, err := fmt.Sscanf(e.Reason, "version %d to %d", &from, &to); err == nil && activated && to == version {
+		activated := e.What == cluster.EntryUpdate && (e.Result == cluster.Success || e.Result == cluster.Warning)
+		if activated && e.NewVersion() == version {
 			return e.By
 		}
 	}

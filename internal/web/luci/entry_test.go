@@ -31,8 +31,9 @@ func TestAuthorIsMatchedByVersion(t *testing.T) {
 		{What: "update", By: "root@node2", Reason: "version 1 to 2", Ended: 1000},
 		{What: "update", By: "root@node1", Reason: "version 2 to 3, node3: disk full", Result: cluster.Warning, Ended: 4000},
 		{What: "update", By: "root@node3", Reason: "version 3 to 4: refused", Result: cluster.Failure, Ended: 5000},
+		{What: "update", By: "root@node4", Reason: "any wording", Version: 5, Ended: 6000},
 	}
-	for version, want := range []string{"", "", "root@node2", "root@node1", ""} {
+	for version, want := range []string{"", "", "root@node2", "root@node1", "", "root@node4"} {
 		if got := author(past, version); got != want {
 			t.Errorf("author(%d) = %q; want %q", version, got, want)
 		}
@@ -41,7 +42,7 @@ func TestAuthorIsMatchedByVersion(t *testing.T) {
 
 func TestEntryWording(t *testing.T) {
 	p := twoMembers()
-	adopted := cluster.Entry{Service: "vm:a", What: "start", To: 2,
+	adopted := cluster.Entry{Service: "vm:a", What: "start", To: 2, Found: true,
 		Reason: "host1.example.com is rated best (host2.example.com: has more services); found on host2.example.com"}
 	for want, e := range map[string]cluster.Entry{
 		"already running on host2": adopted,
@@ -109,5 +110,36 @@ func TestEnablingARunningVMMovesNothing(t *testing.T) {
 		if got, _ := p.stays(past, 0, 100); !slices.Equal(got, []stay{{"vm:a", 1, 0, 60}, {"vm:a", 2, 60, 100}}) || p.why(past) != "migrate by alice" {
 			t.Errorf("target %d: stays = %v, why = %q", target, got, p.why(past))
 		}
+	}
+}
+
+func TestPostponedMoveLeavesTheVMInPlace(t *testing.T) {
+	p := twoMembers()
+	p.Status.Services = []cluster.Service{{Name: "vm:a", Owner: 2, State: cluster.Started}}
+	got, _ := p.stays([]cluster.Entry{
+		{Service: "vm:a", What: "postpone", From: 1, To: 2, Began: 10, Ended: 10},
+		{Service: "vm:a", What: "drain", From: 1, To: 2, Began: 50, Ended: 60},
+	}, 0, 100)
+	if want := []stay{{"vm:a", 1, 0, 60}, {"vm:a", 2, 60, 100}}; !slices.Equal(got, want) {
+		t.Errorf("stays = %v; want %v", got, want)
+	}
+}
+
+// A host that returns reports what its watchdog has killed, long after the VM has restarted elsewhere.
+func TestLateReportOfAKillIsNoOutage(t *testing.T) {
+	p := twoMembers()
+	p.Status.Services = []cluster.Service{{Name: "vm:a", Owner: 2, State: cluster.Started}}
+	past := []cluster.Entry{
+		{Service: "vm:a", What: "recover", From: 1, To: 2, Began: 10, Ended: 20},
+		{Service: "vm:a", What: "destroy", From: 1, Began: 50, Ended: 50, Reason: "forced power-off"},
+	}
+	if got := p.why(past); got != "recover by cmand" {
+		t.Errorf("why = %q; want the recovery", got)
+	}
+	past = append(past, cluster.Entry{Service: "vm:a", What: "migrate", From: 2, To: 1, Began: 70, Ended: 80})
+	p.Status.Services[0].Owner = 1
+	got, _ := p.stays(past, 0, 100)
+	if want := []stay{{"vm:a", 1, 0, 10}, {"vm:a", 2, 20, 80}, {"vm:a", 1, 80, 100}}; !slices.Equal(got, want) {
+		t.Errorf("stays = %v; want %v", got, want)
 	}
 }

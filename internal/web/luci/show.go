@@ -221,7 +221,7 @@ func (q *request) fencing() error {
 	return q.show("fencing", "Fencing", true, p, struct {
 		Past   []cluster.Entry
 		Silent bool
-	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != "fence" }), 50), err != nil})
+	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != cluster.EntryFence }), 50), err != nil})
 }
 
 // At formats a Unix time in milliseconds, such as the end of a fence attempt.
@@ -238,7 +238,7 @@ func (p picture) LastResponse() time.Time { return p.received }
 // Way describes the nodes of a history entry, such as "from node1 to node2".
 func (p picture) Way(e cluster.Entry) string {
 	switch {
-	case e.What == "fence" && e.From != 0:
+	case e.What == cluster.EntryFence && e.From != 0:
 		return p.target(e) + ", from " + p.NodeName(e.From)
 	case e.Service == "" && e.To != 0: // the entry is about a node
 		return p.target(e)

@@ -81,7 +81,7 @@ func (f *fake) Membership(ctx context.Context) (cluster.VoteTable, error) {
 func (f *fake) History(ctx context.Context, service string) ([]cluster.Entry, error) {
 	f.wait(ctx)
 	return []cluster.Entry{
-		{Began: 1262304000000, Ended: 1262304001000, Service: name("vm:web"), What: name("start"), By: name("root@node1"), To: 1, Reason: name("why")},
+		{Began: 1262304000000, Ended: 1262304001000, Service: name("vm:web"), What: cluster.EntryKind(name("start")), By: name("root@node1"), To: 1, Reason: name("why")},
 		{Began: 1262304000000, Ended: 1262304001000, What: "fence", To: 2, Reason: name("gone")}}, nil
 }
 

@@ -39,7 +39,7 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 	}
 	seen := map[string]bool{}
 	for _, e := range past {
-		if e.What == "fence" && e.Result == 0 {
+		if e.What == cluster.EntryFence && e.Result == 0 {
 			for name, s := range open {
 				if s.Node == e.To {
 					leave(name, e.Began)
@@ -61,11 +61,12 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 			open[e.Service] = &stay{Service: e.Service, Node: e.From, From: from}
 		}
 		seen[e.Service] = true
-		if keepsPlacement(e) {
+		ofFormerHost := e.What.Effect() == cluster.Ends && open[e.Service] != nil && open[e.Service].Node != e.From
+		if e.What.Effect() == cluster.Stays || ofFormerHost {
 			continue
 		}
 		gone := e.Began
-		if strings.HasPrefix(e.Service, "vm:") && slices.Contains([]string{"migrate", "drain", "undrain", "failback", "rebalance", "balance"}, e.What) {
+		if strings.HasPrefix(e.Service, "vm:") && e.What.Effect() == cluster.MovesLive {
 			gone = e.Ended // a VM keeps running during a live migration
 		}
 		leave(e.Service, gone)

@@ -81,7 +81,7 @@ func (p picture) where(s cluster.Service) string {
 
 // formatEntry formats a history entry as a single line.
 func (p picture) formatEntry(e cluster.Entry) string {
-	line := strings.Join(strings.Fields(e.What+" "+e.Service+" "+p.Way(e)), " ")
+	line := strings.Join(strings.Fields(string(e.What)+" "+e.Service+" "+p.Way(e)), " ")
 	if e.Result != cluster.Success {
 		line += ": " + e.Result.String()
 	}

@@ -197,7 +197,7 @@ func (e *exporter) counters(ctx context.Context, emit emitFunc) error {
 				victim = n.Name
 			}
 		}
-		labels := func() []string { return []string{of.What, of.Service, victim, of.Result.String()} }
+		labels := func() []string { return []string{string(of.What), of.Service, victim, of.Result.String()} }
 		emit(done, float64(of.Number), labels()...)
 		emit(doneSeconds, of.Seconds, labels()...)
 	}
