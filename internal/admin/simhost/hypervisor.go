@@ -271,7 +271,7 @@ func (h *Host) check(name string, deep bool) (cluster.Health, error) {
 	case m.Running:
 		return cluster.Health{OK: true}, nil
 	}
-	return cluster.Health{Detail: m.State + ", " + m.Reason}, nil
+	return cluster.Health{Detail: m.State + ", " + m.Reason, Off: m.Reason}, nil
 }
 
 // Start starts a service. The second argument is the service's definition. It may be empty only if the host

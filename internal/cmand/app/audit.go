@@ -22,6 +22,7 @@ import (
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
 )
@@ -51,7 +52,18 @@ func (h auditHost) ExpireWatchdog(ctx context.Context, withhold time.Duration) (
 }
 
 func (h auditHost) TryRoute(ctx context.Context, r audit.Route) error {
+	if r.ToMember {
+		return hypervisor.CheckForwardedRoute(ctx, h.dialer, r.VM(), r.To, wire.Socket)
+	}
 	return cmp.Or(hypervisor.CheckRoute(ctx, h.dialer, r.VM(), r.To))
+}
+
+func (h auditHost) HostUUID(ctx context.Context) (string, error) {
+	libvirt, err := h.vms.Inventory(conf.Service{VM: &conf.VM{}})
+	if err != nil {
+		return "", err
+	}
+	return libvirt.HostUUID(ctx)
 }
 
 func (auditHost) MixedNetworks(ctx context.Context, self string, others []string) []string {

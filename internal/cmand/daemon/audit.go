@@ -26,6 +26,8 @@ type AuditHost interface {
 	HostIdentity(ctx context.Context) cluster.Identity
 	BMCIdentity(ctx context.Context, d conf.FenceDevice) (cluster.Identity, error)
 	TryRoute(ctx context.Context, r audit.Route) error
+	// HostUUID returns libvirt's host UUID.
+	HostUUID(ctx context.Context) (string, error)
 	MixedNetworks(ctx context.Context, self string, others []string) []string
 	// RunsGuests reports whether any guest runs on this host, managed or not.
 	RunsGuests(ctx context.Context) (bool, error)
@@ -146,11 +148,15 @@ func (a *auditor) amendAudit(ctx context.Context, change func(*cluster.Audit)) (
 		if m == nil {
 			return nil
 		}
-		if shared = a.current.Equal(a.sent) && a.current.Equal(m.Audits()[a.self]); shared {
+		own := a.current
+		if !m.ComparesHosts() {
+			own.HostUUID = ""
+		}
+		if shared = own.Equal(a.sent) && own.Equal(m.Audits()[a.self]); shared {
 			return nil
 		}
-		a.sent = a.current
-		return a.core.Multicast(time.Now(), rgmanager.Audited{Node: a.self, Audit: a.current})
+		a.sent = own
+		return a.core.Multicast(time.Now(), rgmanager.Audited{Node: a.self, Audit: own})
 	})
 	return shared
 }
@@ -178,8 +184,28 @@ func (a *auditor) auditResults(ctx context.Context) (all wiring.Results) {
 }
 
 func (a *auditor) auditRoutes(ctx context.Context) (settled bool) {
-	problems := a.tryEssentialRoutes(ctx, a.host.TryRoute)
-	return ctx.Err() == nil && a.amendAudit(ctx, func(own *cluster.Audit) { own.Paths = problems }) && len(problems) == 0
+	problems := a.tryEssentialRoutes(ctx, func(ctx context.Context, r audit.Route) error {
+		r.ToMember = true
+		return a.host.TryRoute(ctx, r)
+	})
+	uuid, err := a.hostUUID(ctx)
+	amend := func(own *cluster.Audit) {
+		own.Paths = problems
+		if err == nil { // a libvirtd that does not answer has not changed
+			own.HostUUID = uuid
+		}
+	}
+	return ctx.Err() == nil && a.amendAudit(ctx, amend) && len(problems) == 0
+}
+
+// hostUUID returns the value for cluster.Audit.HostUUID.
+func (a *auditor) hostUUID(ctx context.Context) (string, error) {
+	if c := a.devices.FenceView(ctx).Conf; c == nil || len(audit.Essential(c, a.self)) == 0 {
+		return "", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTime)
+	defer cancel()
+	return a.host.HostUUID(ctx)
 }
 
 // tryWithDetours returns an error only if a migration would fail.

@@ -45,6 +45,7 @@ func (d *Daemon) ownRun(vm string) (_ ownRun, ok bool) {
 // followGuests takes libvirt's notifications. It runs on the loop.
 func (d *Daemon) followGuests(ctx context.Context, ev cluster.VMEvent) {
 	if ev.Refresh {
+		d.doubtRoutes() // a new libvirtd may have another host UUID
 		d.verifyRuns(ctx)
 		return
 	}
@@ -64,9 +65,8 @@ func (d *Daemon) followGuests(ctx context.Context, ev cluster.VMEvent) {
 // seem to explain the end. It runs on the loop.
 func (d *Daemon) followCheck(ctx context.Context, b rgmanager.Broken) {
 	name, isVM := strings.CutPrefix(b.Service, "vm:")
-	state, _, _ := strings.Cut(b.Reason, ":") // see cluster.Health.Detail
-	reason, off := strings.CutPrefix(state, "shut off, ")
-	gone := isVM && b.Node == d.self && (off || state == "undefined")
+	reason := d.core.ReportedOff(b.Service)
+	gone := isVM && b.Node == d.self && reason != ""
 	if !gone || d.core.Manager() == nil {
 		return
 	}

@@ -51,13 +51,14 @@ type checks struct {
 	last     map[string]time.Time // when the latest check began
 	graceEnd map[string]time.Time // until when the recovery of a destroyed VM is delayed; see rebootGrace
 	stopped  map[string]bool      // VMs that libvirt has reported as stopped; see confirmStops
+	off      map[string]string    // the cluster.Health.Off of the latest failure that this node has reported
 	deep     map[string]time.Time // when the latest check that runs status_program began
 	logged   map[string]string    // the problem that was logged last; empty if the service is healthy
 	silent   map[string]bool      // services whose latest check got no answer
 }
 
 func newChecks() checks {
-	return checks{offWhileFrozen: map[string]bool{},
+	return checks{offWhileFrozen: map[string]bool{}, off: map[string]string{},
 		stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, logged: map[string]string{}, silent: map[string]bool{}}
 }
 
@@ -227,9 +228,10 @@ func (c *Core) Killed(service string) {
 // broken multicasts that a service has failed on this node, unless its VM may be rebooting.
 func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	why, failure := h.Detail, h.Failure
-	if c.awaitReboot(service, why) {
+	if c.awaitReboot(service, h.Off) {
 		return
 	}
+	c.checks.off[service] = h.Off
 	if failure == nil {
 		failure = &cluster.ResourceFailure{Resource: service, Operation: "status", Code: -1, Output: why}
 	}
@@ -238,6 +240,9 @@ func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	c.multicast(rgmanager.Broken{Node: c.local, At: c.timestamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, ByGuest: h.ByGuest, Failure: failure,
 		Killed: killed && killedAt == op, ByUpdate: h.ByUpdate})
 }
+
+// ReportedOff returns the cluster.Health.Off of the latest failure that this node has reported for a service.
+func (c *Core) ReportedOff(service string) string { return c.checks.off[service] }
 
 // hasServices reports whether a configuration has services that are not VMs.
 func hasServices(c *conf.Config) bool {

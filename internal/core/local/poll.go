@@ -172,14 +172,14 @@ func (c *Core) polled(t *Task, seen Polled) {
 			if c.paused() {
 				continue
 			}
-			reason := "undefined"
+			health := cluster.Health{Detail: "undefined", Off: cluster.Undefined, ByGuest: slices.Contains(seen.ShutDown, name)}
 			if svc.VM == nil {
-				reason = "none of its resources were started on this node"
+				health.Detail, health.Off = "none of its resources were started on this node", ""
 			}
 			if vm.State != "" {
-				reason = vm.State + ", " + vm.Reason
+				health.Detail, health.Off = vm.State+", "+vm.Reason, vm.Reason
 			}
-			c.broken(name, before.Op, cluster.Health{Detail: reason, ByGuest: slices.Contains(seen.ShutDown, name)})
+			c.broken(name, before.Op, health)
 		case vm.InTransition():
 			// The VM does not run here yet.
 		case !m.Expects(c.local, name, vm.Running):

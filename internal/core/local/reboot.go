@@ -1,7 +1,6 @@
 package local
 
 import (
-	"strings"
 	"time"
 
 	"fangnetz/internal/model/cluster"
@@ -25,11 +24,11 @@ func (c *Core) noteDestroyed(service string, vm cluster.VM) {
 }
 
 // awaitReboot reports whether a VM is in its grace period, and if so schedules a status check for the end
-// of that period. `state` is the libvirt state that a status check found. The check can precede libvirt's
+// of that period. `off` is the cluster.Health.Off of a status check. The check can precede libvirt's
 // event, and then finds a destroyed transient VM only as "undefined".
-func (c *Core) awaitReboot(service, state string) bool {
+func (c *Core) awaitReboot(service, off string) bool {
 	end, known := c.checks.graceEnd[service]
-	if mayBeDestroyed := state == "undefined" || strings.HasPrefix(state, "shut off, destroyed"); mayBeDestroyed && !known {
+	if mayBeDestroyed := off == cluster.Undefined || off == "destroyed"; mayBeDestroyed && !known {
 		end = c.now.Add(rebootGrace)
 		c.checks.graceEnd[service] = end
 	}

@@ -16,9 +16,9 @@ func TestRebootGrace(t *testing.T) {
 		{[]string{"destroyed"}, "undefined", true},
 		{[]string{""}, "undefined", true}, // the shutdown event precedes the one with the reason
 		{nil, "undefined", true},
-		{nil, "shut off, destroyed", true},
+		{nil, "destroyed", true},
 		{[]string{"", "crashed"}, "undefined", false},
-		{nil, "shut off, crashed", false},
+		{nil, "crashed", false},
 	} {
 		c := &Core{checks: newChecks(), now: time.Unix(1000, 0)}
 		for _, reason := range tt.events {

@@ -17,6 +17,14 @@ type Audited struct {
 	Audit cluster.Audit
 }
 
+// Since returns the protocol version that the event needs.
+func (e Audited) Since() int {
+	if e.Audit.HostUUID != "" {
+		return featureHostUUIDs
+	}
+	return 0
+}
+
 func (Audited) kind() string { return "audit" }
 
 func (e Audited) String() string { return fmt.Sprintf("audit by %d", e.Node) }
@@ -81,6 +89,21 @@ func (m *Manager) addFencingDefects(report *cluster.Protection) {
 		}
 		if m.conf.FencedOnlyByBMC(c) {
 			report.FencedOnlyByBMC = append(report.FencedOnlyByBMC, c.Name)
+		}
+	}
+}
+
+// addTwinHosts completes a report with the members that libvirt takes for one host. Each is compared with the first.
+func (m *Manager) addTwinHosts(report *cluster.Protection) {
+	first, audits := map[string]string{}, m.Audits()
+	for _, n := range m.conf.Nodes {
+		switch uuid := audits[n.ID].HostUUID; {
+		case uuid == "":
+		case first[uuid] == "":
+			first[uuid] = n.Name
+		default:
+			text := "VMs cannot migrate between " + first[uuid] + " and " + n.Name + ": " + cluster.SameHostUUID(uuid)
+			report.Defects = append(report.Defects, cluster.Defect{Node: n.Name, Kind: cluster.DefectMigration, Text: text})
 		}
 	}
 }

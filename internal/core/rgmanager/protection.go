@@ -18,6 +18,7 @@ import (
 func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	report := cluster.Protection{Risks: []cluster.Risk{}}
 	m.addFencingDefects(&report)
+	m.addTwinHosts(&report)
 	for id, n := range m.allNodes {
 		if len(n.Health.Degraded) > 0 {
 			text := m.nodeName(id) + " has lost a path to " + cluster.Abbreviate(n.Health.Degraded) + "; I/O continues on the other paths"

@@ -18,6 +18,7 @@ const (
 	featureWriteProof   = 16 // the members prove a write before a disk move pauses its guest
 	featureFenceRetry   = 16 // a failed power method is repeated while fence_watchdog waits
 	featureDetours      = 16 // the history says when a migration has used another network
+	featureHostUUIDs    = 16 // the members compare the host UUIDs of their libvirtd
 	featureServiceRetry = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
 )
 
@@ -37,6 +38,9 @@ func (m *Manager) speak(protocol int) {
 // ComparesSizes reports whether all members support featureSizes.
 func (m *Manager) ComparesSizes() bool { return m.protocol >= featureSizes }
 
+// ComparesHosts reports whether all members support featureHostUUIDs.
+func (m *Manager) ComparesHosts() bool { return m.protocol >= featureHostUUIDs }
+
 // RecordsDetours reports whether all members support featureDetours.
 func (m *Manager) RecordsDetours() bool { return m.protocol >= featureDetours }
 
@@ -51,5 +55,9 @@ func (m *Manager) dropProtocol16() {
 	for _, n := range m.allNodes {
 		n.Health.NodeHealth, n.SaysOff = n.Health.Protocol15(), nil
 		n.OffVMs, n.Unsaved, n.WasExpelled = nil, false, false
+		if n.Audit != nil && n.Audit.HostUUID != "" {
+			audit := *n.Audit
+			audit.HostUUID, n.Audit = "", &audit
+		}
 	}
 }

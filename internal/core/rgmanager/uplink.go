@@ -61,7 +61,7 @@ func (n *node) wires(link string) bool { return slices.Contains(n.Health.Wired, 
 // reportedPortless returns the problem with which a node has reported that a link lacks its uplink, or nil.
 func (n *node) reportedPortless(link string) *cluster.Problem {
 	i := slices.IndexFunc(n.Health.Problems, func(p cluster.Problem) bool {
-		return isLostUplink(&p) && p.Need.Name == link && p.Text == cluster.PortlessProblem(link).Text
+		return p.IsPortless() && p.Need.Name == link
 	})
 	if i < 0 {
 		return nil

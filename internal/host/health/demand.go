@@ -75,7 +75,7 @@ func (m *Monitor) hungStorage(service string) *cluster.Problem {
 	defer m.mu.Unlock()
 	for _, n := range needs {
 		if n.hangs() {
-			return &cluster.Problem{Need: n.target.Need, Severity: cluster.Hung, Text: m.display(n.problem.Text), Services: []string{service}}
+			return &cluster.Problem{Need: n.target.Need, Cause: n.problem.Cause, Severity: cluster.Hung, Text: m.display(n.problem.Text), Services: []string{service}}
 		}
 	}
 	return nil

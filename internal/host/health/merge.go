@@ -17,6 +17,7 @@ const maxText = 400
 // problemKey identifies a problem, so that identical problems of several VMs are merged into one.
 type problemKey struct {
 	need           cluster.Need
+	cause          cluster.Cause
 	severity       cluster.Severity
 	text, treeText string
 }
@@ -40,7 +41,7 @@ func (m *Monitor) merge() cluster.NodeHealth {
 			report.Services[service] = *facts
 		}
 		for _, p := range m.vms[service].problems {
-			if key := (problemKey{p.Need, p.Severity, p.Text, p.TreeText}); !m.probeCovers(p) {
+			if key := (problemKey{p.Need, p.Cause, p.Severity, p.Text, p.TreeText}); !m.probeCovers(p) {
 				affected[key] = append(affected[key], service)
 			}
 		}
@@ -48,19 +49,19 @@ func (m *Monitor) merge() cluster.NodeHealth {
 	for id, n := range m.needs {
 		needy := slices.DeleteFunc(slices.Clone(n.services), func(service string) bool { return m.vms[service].abandons(id) })
 		if p, wholeNode := n.problem, len(n.services) == 0; p != nil && (wholeNode || len(needy) > 0) {
-			affected[problemKey{id, p.Severity, p.Text, p.TreeText}] = needy
+			affected[problemKey{id, p.Cause, p.Severity, p.Text, p.TreeText}] = needy
 		}
 	}
 	m.addWiring(&report)
 	for key, services := range affected {
 		key.need.Name = m.conf.Secrets.Redact(key.need.Name)
-		p := cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)}
+		p := cluster.Problem{Need: key.need, Cause: key.cause, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)}
 		report.Problems = append(report.Problems, byKind(p, m.display(cmp.Or(key.treeText, key.text)))...)
 	}
 	slices.SortFunc(report.Problems, func(a, b cluster.Problem) int {
 		return cmp.Or(cmp.Compare(a.Need.Kind, b.Need.Kind), cmp.Compare(a.Need.Name, b.Need.Name),
 			cmp.Compare(strconv.FormatBool(a.Need.ReadOnly), strconv.FormatBool(b.Need.ReadOnly)),
-			cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Text, b.Text), slices.Compare(a.Services, b.Services))
+			cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Text, b.Text), cmp.Compare(a.Cause, b.Cause), slices.Compare(a.Services, b.Services))
 	})
 	return report
 }

@@ -64,7 +64,7 @@ func (l *Local) Probe(ctx context.Context, t readiness.Target, timeout time.Dura
 			if earlier != nil {
 				return Result{Problem: earlier}, nil
 			}
-			return Result{&readiness.Problem{Need: t.Need, Severity: cluster.Hung, Text: t.String() + " does not respond"}, time.Since(f.began)}, nil
+			return Result{&readiness.Problem{Need: t.Need, Cause: cluster.CauseHang, Severity: cluster.Hung, Text: t.String() + " does not respond"}, time.Since(f.began)}, nil
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	case err != nil:
 		return cluster.Health{}, err
 	case !m.Running:
-		return cluster.Health{Detail: h.stopDetail(svc.Name, m)}, nil
+		return h.stoppedHealth(svc.Name, m), nil
 	case m.State == "running" || m.State == "idle" || m.State == "no state" || m.State == "paused":
 	default:
 		return cluster.Health{Detail: m.State + ", " + m.Reason + ": the QEMU process still exists"}, nil
@@ -163,16 +163,16 @@ func (h *Host) disableAutostart(ctx context.Context, at *conn, name string) {
 	}
 }
 
-// stopDetail describes why a VM is not running: libvirt's state and reason, followed by an explanation.
+// stoppedHealth describes why a VM is not running: libvirt's state and reason, followed by an explanation.
 // For a VM that libvirt has forgotten, it uses the reason that Watch recorded.
-func (h *Host) stopDetail(name string, m cluster.VM) string {
+func (h *Host) stoppedHealth(name string, m cluster.VM) cluster.Health {
 	state, reason := m.State, m.Reason
 	if state == "" {
 		h.mu.Lock()
 		reason = h.stopped[name]
 		h.mu.Unlock()
 		if reason == "" {
-			return "undefined"
+			return cluster.Health{Detail: "undefined", Off: cluster.Undefined}
 		}
 		state = stateName(libvirt.DOMAIN_SHUTOFF)
 	}
@@ -180,7 +180,7 @@ func (h *Host) stopDetail(name string, m cluster.VM) string {
 	if means := stopReasons[reason]; means != "" {
 		text += ": " + means
 	}
-	return text
+	return cluster.Health{Detail: text, Off: reason}
 }
 
 // recordStop saves the reason why a VM stopped, because libvirt forgets a transient VM when it stops.

@@ -224,7 +224,7 @@ func (h *hosts) sameHostUUID(t *testing.T, here, there *Host) {
 	if err := here.Start(t.Context(), vm("vm1"), definition); err != nil {
 		t.Fatal(err)
 	}
-	wantOutcome(t, here.Migrate(t.Context(), vm("vm1"), "target", nil), StillHere, "same host")
+	wantOutcome(t, here.Migrate(t.Context(), vm("vm1"), "target", nil), StillHere, "its own host_uuid")
 	h.virsh(t, here, "'destroy vm1; undefine vm1'")
 }
 

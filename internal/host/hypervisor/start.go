@@ -307,7 +307,7 @@ func (h *Host) awaitProgram(ctx context.Context, svc conf.Service) error {
 		}
 		m, _, merr := h.findVM(ctx, svc.Name)
 		if merr == nil && !m.Running {
-			return fmt.Errorf("the VM stopped during startup: %s", h.stopDetail(svc.Name, m))
+			return fmt.Errorf("the VM stopped during startup: %s", h.stoppedHealth(svc.Name, m).Detail)
 		}
 	}
 }

@@ -259,6 +259,9 @@ func (t *tunnel) explain(err error) error {
 	} else if broken := hasCode(err, libvirt.ERR_OPERATION_FAILED) || hasCode(err, libvirt.ERR_INTERNAL_ERROR); broken && t.dropped.Load() {
 		err = fmt.Errorf("%w (a stream to the target was closed; check the network, and the logs of sshd and QEMU there)", err)
 	}
+	if hasCode(err, libvirt.ERR_INTERNAL_ERROR) && strings.Contains(err.Error(), "migrate guest to the same host") {
+		err = fmt.Errorf("%w (give each node its own host_uuid in /etc/libvirt/libvirtd.conf or virtqemud.conf)", err)
+	}
 	if err != nil && !strings.Contains(t.mig, forIncoming) {
 		err = fmt.Errorf("%w (the VM's name is too long for a migration socket path that AppArmor allows)", err)
 	}

@@ -192,7 +192,7 @@ func (c *vmCheck) connect(ctx context.Context) bool {
 		c.libvirt, err = c.Libvirt(c.svc)
 	}
 	if err != nil {
-		c.add(need("configuration", c.svc.Name), cluster.Blocker, "ccs_tool check", "%v", err)
+		c.add(need("configuration", c.svc.Name), cluster.Blocker, "ccs_tool check", causeConfiguration, err)
 		return false
 	}
 	t := libvirtTarget(c.svc.VM)
@@ -200,8 +200,8 @@ func (c *vmCheck) connect(ctx context.Context) bool {
 		c.use(t)
 	}
 	if slices.Contains(c.req.Hung, t.Need) {
-		c.note(&Problem{Need: t.Need, Severity: cluster.Hung, Check: c.subject, Text: storage.Hang(t).Error(), Command: "virsh list"})
-		c.add(cluster.Need{}, cluster.Unknown, "virsh list", "the definition was not checked")
+		c.add(t.Need, cluster.Hung, "virsh list", causeOutage, storage.Hang(t))
+		c.add(cluster.Need{}, cluster.Unknown, "virsh list", causeDefinitionUnchecked)
 		return false
 	}
 	uuid, err := cached(c, "host UUID", "", func() (string, error) { return c.libvirt.HostUUID(ctx) })
@@ -228,15 +228,14 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 	c.subject = diskCheck
 	command, definition := "virsh dumpxml "+quote(c.svc.Name)+"; virsh define FILE", need("definition", c.svc.Name)
 	if !c.definitionResponds(ctx) {
-		c.add(cluster.Need{}, cluster.Unknown, command, "the definition was not checked")
+		c.add(cluster.Need{}, cluster.Unknown, command, causeDefinitionUnchecked)
 		return false
 	}
 	text, err := c.Definition(c.svc)
 	if text == "" && err == nil {
 		if text, err = c.libvirt.Definition(ctx, c.svc.Name, false); err != nil {
 			// A missing definition is not a blocker, because a start also asks the other nodes for one.
-			c.add(cluster.Need{}, cluster.Unknown, command, "no definition is available (%v); if another node has one, wait for its copy with clusvcadm --sync %s; "+
-				"otherwise define the VM on the node that will start it first", err, quote(c.svc.FullName()))
+			c.add(cluster.Need{}, cluster.Unknown, command, causeNoDefinition, err, quote(c.svc.FullName()))
 			return false
 		}
 	}
@@ -244,11 +243,11 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 		c.document, err = domxml.Open(text)
 	}
 	if err != nil {
-		c.add(definition, cluster.Blocker, command, "cannot use the definition: %v", err)
+		c.add(definition, cluster.Blocker, command, causeBadDefinition, err)
 		return false
 	}
 	if c.domain = &c.document.Domain; c.domain.Name != c.svc.Name {
-		c.add(definition, cluster.Blocker, command, "the definition is for a VM named %q", c.domain.Name)
+		c.add(definition, cluster.Blocker, command, causeOtherName, c.domain.Name)
 	}
 	return true
 }
@@ -269,8 +268,8 @@ func describe(n cluster.Need) string {
 	return string(n.Kind) + " " + n.Name
 }
 
-func (c *vmCheck) add(n cluster.Need, s cluster.Severity, command, format string, args ...any) {
-	c.note(&Problem{Need: n, Severity: s, Check: c.subject, Text: fmt.Sprintf(format, args...), Command: command})
+func (c *vmCheck) add(n cluster.Need, s cluster.Severity, command string, why cause, values ...any) {
+	c.note(why.problem(n, s, c.subject, command, values...))
 }
 
 // note records a problem unless it is nil.
@@ -318,9 +317,9 @@ func (c *vmCheck) require(err error, n cluster.Need, command string) bool {
 // requireAs is like require, but gives an unmet need the severity s instead of Blocker.
 func (c *vmCheck) requireAs(s cluster.Severity, err error, n cluster.Need, command string) bool {
 	if unmet, ok := errors.AsType[Unmet](err); ok {
-		c.add(n, s, command, "%s %s", describe(n), unmet)
+		c.add(n, s, command, causeUnmet, describe(n), unmet)
 	} else if err != nil && !c.isOutage(err) {
-		c.add(n, cluster.Unknown, "", "cannot check %s: %v", describe(n), err)
+		c.add(n, cluster.Unknown, "", causeNotChecked, describe(n), err)
 	}
 	return err == nil
 }

@@ -41,7 +41,7 @@ func (c *vmCheck) sharedDirectories() {
 		})
 		if !migrates {
 			c.add(need("virtiofs device of", c.svc.Name), cluster.MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()),
-				"the VM has a virtiofs device, which this node's virtiofsd cannot migrate")
+				causeVirtiofs)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (c *vmCheck) hostDevice(ctx context.Context, h domxml.HostDevice) {
 		id := fmt.Sprintf("%04x:%04x", number(s.Vendor.ID), number(s.Product.ID))
 		dirs, _ := filepath.Glob(c.Root + "/sys/bus/usb/devices/*")
 		if !slices.ContainsFunc(dirs, func(dir string) bool { return attribute(dir+"/idVendor")+":"+attribute(dir+"/idProduct") == id }) {
-			c.add(need("USB device", id), missing, "lsusb", "USB device %s is not connected", id)
+			c.add(need("USB device", id), missing, "lsusb", causeNoUSB, id)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (c *vmCheck) pciDevice(ctx context.Context, a domxml.Address, migratable bo
 		c.require(c.stat(ctx, dir+"/iommu_group"), need("the IOMMU group of PCI device", id), "virt-host-validate qemu")
 	}
 	if !migratable {
-		c.add(need("PCI device", id), cluster.MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()), "PCI device %s is passed through", id)
+		c.add(need("PCI device", id), cluster.MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()), causePassthrough, id)
 	}
 }
 

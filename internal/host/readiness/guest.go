@@ -85,9 +85,9 @@ func (c *vmCheck) guestFits(ctx context.Context) {
 			subject, err = "CPU", cachedError(c, g.CPU, g.Platform, func() error { return c.libvirt.CompareCPU(ctx, g.Platform, g.CPU) })
 		}
 		if unmet, ok := errors.AsType[Unmet](err); ok {
-			c.add(cluster.Need{Kind: needGuest}, cluster.Caution, "", "the running guest's %s %s", subject, unmet)
+			c.add(cluster.Need{Kind: needGuest}, cluster.Caution, "", causeGuestUnmet, subject, unmet)
 		} else if err != nil {
-			c.add(cluster.Need{Kind: needGuest}, cluster.Unknown, "", "cannot check the running guest's %s: %v", subject, err)
+			c.add(cluster.Need{Kind: needGuest}, cluster.Unknown, "", causeGuestUnchecked, subject, err)
 		}
 	}
 }

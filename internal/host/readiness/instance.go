@@ -23,7 +23,7 @@ func (c *vmCheck) instance(ctx context.Context) {
 		return
 	}
 	if c.domain.UUID != "" && !domxml.SameUUID(uuid, c.domain.UUID) {
-		c.add(name, cluster.Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", "a different VM (UUID %s) has the same name", uuid)
+		c.add(name, cluster.Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", causeNameTaken, uuid)
 	} else if active {
 		c.overrulePredictions()
 		c.running(ctx)
@@ -78,6 +78,7 @@ func (c *vmCheck) running(ctx context.Context) {
 	live.networks(ctx)
 	live.storage(ctx)
 	c.plugged(ctx, &document.Domain)
+	c.hotplugged(&document.Domain)
 	c.insertedMedia(ctx, &document.Domain)
 	c.releasable(ctx, document.Domain)
 	if _, moves := c.req.MigrateTo[c.svc.FullName()]; !moves {
@@ -90,7 +91,7 @@ func (c *vmCheck) running(ctx context.Context) {
 		job, severity, err = string(busy), Busy, nil
 	}
 	if n := need("jobs of", c.svc.Name); c.require(err, n, "") && job != "" {
-		c.add(n, severity, "virsh domjobinfo "+quote(c.svc.Name), "%s", job)
+		c.add(n, severity, "virsh domjobinfo "+quote(c.svc.Name), causeJob, job)
 	}
 }
 

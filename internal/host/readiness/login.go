@@ -3,19 +3,19 @@ package readiness
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
 )
 
 // LoginRemedy returns the command that repairs or diagnoses a failed SSH login to a node.
 func LoginRemedy(node string, err error) string {
-	switch text := err.Error(); {
-	case strings.Contains(text, "no usable private key"):
+	switch {
+	case errors.Is(err, ssh.ErrNoKey):
 		return "ssh-keygen -t ed25519 -N ''; ssh-copy-id " + quote(node)
-	case strings.Contains(text, "authentication failed"):
+	case errors.Is(err, ssh.ErrKeyRejected):
 		return "ssh-copy-id " + quote(node)
 	}
 	return "ssh -o BatchMode=yes " + quote(node) + " true"
@@ -51,9 +51,9 @@ func (c *vmCheck) login(ctx context.Context) {
 		node := nodes[i]
 		switch n := (cluster.Need{Kind: cluster.NeedLogin, Name: node}); {
 		case err == errLoginTimeout:
-			c.add(n, cluster.Unknown, "ssh "+quote(node), "the SSH login to %s timed out", node)
+			c.add(n, cluster.Unknown, "ssh "+quote(node), causeLoginTimeout, node)
 		case err != nil:
-			c.add(n, cluster.MigrationBlocker, LoginRemedy(node, err), "cannot connect to %s: %v", node, err)
+			c.add(n, cluster.MigrationBlocker, LoginRemedy(node, err), causeLoginFailed, node, err)
 		}
 	}
 }

@@ -2,14 +2,17 @@ package readiness
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/sys/ssh"
 )
 
 func TestLoginRemedy(t *testing.T) {
-	for text, want := range map[string]bool{"authentication failed for root": true, "no usable private key": true, "timed out": false, "connection refused": false} {
-		if got := LoginRemedy("a", errors.New(text)); strings.Contains(got, "ssh-copy-id") != want {
-			t.Errorf("%s: %s", text, got)
+	for err, want := range map[error]bool{ssh.ErrKeyRejected: true, ssh.ErrNoKey: true, errors.New("timed out"): false, errors.New("connection refused"): false} {
+		if got := LoginRemedy("a", fmt.Errorf("ssh: %w", err)); strings.Contains(got, "ssh-copy-id") != want {
+			t.Errorf("%v: %s", err, got)
 		}
 	}
 }

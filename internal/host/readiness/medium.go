@@ -23,14 +23,14 @@ func (c *vmCheck) missingMedium(name, path string, r role) {
 	mounted := table.Of(share)
 	n := need(r.kind, path)
 	if late := share != "" && (mounted.Point != share || mounted.Type == "autofs"); late {
-		c.add(n, r.missing, "mount "+quote(share)+" # or: "+c.ejectCommand(r.drive), "%s is missing, because %s is not mounted", path, share)
+		c.add(n, r.missing, "mount "+quote(share)+" # or: "+c.ejectCommand(r.drive), causeNotMounted, path, share)
 		return
 	}
 	if r.dispensable && err == nil {
 		n = cluster.Need{Kind: cluster.NeedMedium, Name: name}
 	}
 	remedy := c.ejectCommand(r.drive) + " # on the VM's node; omit --live if the drive is empty or the VM is off"
-	c.add(n, r.missing, remedy, "%s %s %s", r.kind, path, Missing)
+	c.add(n, r.missing, remedy, causeUnmet, r.kind+" "+path, Missing)
 }
 
 // brokenMedium reports whether the storage of a CD image hangs or fails, and if so records the problem. After
@@ -71,8 +71,7 @@ func (c *vmCheck) insertedMedia(ctx context.Context, live *domxml.Domain) {
 	for _, d := range live.Disks {
 		needed := d.Device == "cdrom" && d.Source.File != "" && severityOf(d.Source.Policy) == cluster.Blocker
 		if needed && errors.Is(c.stat(ctx, d.Source.File), Missing) {
-			c.note(&Problem{Need: need("drive", d.Target.Dev), Severity: cluster.MigrationBlocker, Check: diskCheck, Command: c.ejectCommand(d.Target.Dev),
-				Text: fmt.Sprintf("drive %s holds the deleted image %s", d.Target.Dev, d.Source.File)})
+			c.note(causeDeletedImage.problem(need("drive", d.Target.Dev), cluster.MigrationBlocker, diskCheck, c.ejectCommand(d.Target.Dev), d.Target.Dev, d.Source.File))
 		}
 	}
 }

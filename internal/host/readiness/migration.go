@@ -24,9 +24,9 @@ func (r Report) ForMigration(service string, last cluster.NodeHealth) cluster.No
 		found.Portless = append(found.Portless, cluster.PortlessProblem(link, service))
 	}
 	for _, p := range r.Problems[service] {
-		same := func(o cluster.Problem) bool { return o.Need == p.Need && o.Text == p.Text && o.Affects(service) }
+		same := func(o cluster.Problem) bool { return p.like(o.Need, o.Cause, o.Text) && o.Affects(service) }
 		if !slices.ContainsFunc(found.Problems, same) {
-			found.Problems = append(found.Problems, cluster.Problem{Need: p.Need, Severity: p.Severity, Text: p.Text})
+			found.Problems = append(found.Problems, cluster.Problem{Need: p.Need, Cause: p.Cause, Severity: p.Severity, Text: p.Text})
 		}
 	}
 	return found
@@ -35,6 +35,14 @@ func (r Report) ForMigration(service string, last cluster.NodeHealth) cluster.No
 // AwaitsHook reports whether a VM's disk is missing on a node whose libvirt hooks may supply it.
 func (r Report) AwaitsHook(service string) bool {
 	return r.Hooks && slices.ContainsFunc(r.Problems[service], func(p Problem) bool { return p.Severity == cluster.Blocker && p.Check == diskCheck })
+}
+
+// like reports whether another problem has the same need and cause. One of release 0.8 has only a text.
+func (p Problem) like(n cluster.Need, c cluster.Cause, text string) bool {
+	if p.Cause == "" || c == "" {
+		return p.Need == n && p.Text == text
+	}
+	return p.Need == n && p.Cause == c
 }
 
 func (p Problem) leftToLibvirt() bool {
@@ -48,22 +56,21 @@ func (p Problem) leftToLibvirt() bool {
 // the guest runs without it. Nor is a need that a hook on the target may meet.
 func MigrationProblem(service string, source, target Report) string {
 	if source.HostUUID != "" && source.HostUUID == target.HostUUID {
-		return "both nodes have the host UUID " + source.HostUUID + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf or virtqemud.conf"
+		return cluster.SameHostUUID(source.HostUUID)
 	}
 	own := source.Problems[service]
 	if text := own.Summary(cluster.MigrationBlocker); text != "" || target.Hooks {
 		return text
 	}
 	harmless := func(p Problem) bool {
-		return !p.leftToLibvirt() || slices.ContainsFunc(own, func(o Problem) bool { return o.Need == p.Need && o.Text == p.Text })
+		return !p.leftToLibvirt() || slices.ContainsFunc(own, func(o Problem) bool { return p.like(o.Need, o.Cause, o.Text) })
 	}
 	return slices.DeleteFunc(slices.Clone(target.Problems[service]), harmless).Summary(cluster.Blocker)
 }
 
 // UncheckedDisks is the problem of a node that has never been able to check the disks of a VM. Such a node may
 // have an old copy of a disk, and a migration would not notice that.
-var UncheckedDisks = Problem{Need: cluster.Need{Kind: cluster.NeedCurrentDisk}, Severity: cluster.Blocker, Check: diskCheck,
-	Text: "the node has not been able to check the VM's disks yet"}
+var UncheckedDisks = *causeDisksUnchecked.problem(cluster.Need{Kind: cluster.NeedCurrentDisk}, cluster.Blocker, diskCheck, "")
 
 // hooks returns libvirt's hook scripts for QEMU, without the start guard.
 func (n Node) hooks() []string {

@@ -118,7 +118,7 @@ func (c *vmCheck) network(ctx context.Context, name string) {
 		c.link("bridge", def.Bridge.Name)
 		if def.Forward.natted() && c.mayMove() {
 			c.add(need("network", name), cluster.Unchecked, "virsh edit "+quote(c.svc.Name)+" # use a bridge that has an uplink",
-				"network %q uses NAT and is private to each host, so the guest's clients cannot follow it to another node", name)
+				causeNatted, name)
 		}
 	case len(def.Forward.Interfaces) == 1 && def.Forward.Mode != "passthrough":
 		// The network attaches VMs to one host interface through macvtap.
@@ -135,10 +135,10 @@ func (c *vmCheck) link(kind, name string) {
 	} else if p := probeLink(links, t); p != nil {
 		c.note(p)
 	} else if l, _ := links.Named(name); !l.Up {
-		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
+		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" up", causeLinkDown, kind, name)
 	} else if kind == "bridge" && l.ForwardDelay > shortestForwardDelay && c.mayMove() {
 		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" type bridge stp_state 0 # unless it guards against a loop; also in the network configuration, such as bridge.stp no",
-			"bridge %s uses STP, so a guest is unreachable for up to %.0f s after it migrates here", name, 2*l.ForwardDelay.Seconds())
+			causeSpanningTree, name, 2*l.ForwardDelay.Seconds())
 	}
 }
 

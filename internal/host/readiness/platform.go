@@ -39,10 +39,10 @@ func (c *vmCheck) platform(ctx context.Context) {
 		return
 	}
 	if caps.VCPU.Max > 0 && d.VCPUs > caps.VCPU.Max {
-		c.add(need("virtual CPUs", fmt.Sprint(d.VCPUs)), cluster.Blocker, "virsh domcapabilities", "%d virtual CPUs exceed the limit of %d", d.VCPUs, caps.VCPU.Max)
+		c.add(need("virtual CPUs", fmt.Sprint(d.VCPUs)), cluster.Blocker, "virsh domcapabilities", causeTooManyCPUs, d.VCPUs, caps.VCPU.Max)
 	}
 	if d.OS.Firmware == "efi" && d.OS.Loader.Path == "" && !slices.Contains(caps.Firmware, "efi") {
-		c.add(need("firmware", "efi"), cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
+		c.add(need("firmware", "efi"), cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", causeNoFirmware)
 	}
 	for _, g := range d.Graphics {
 		c.supported("graphics type", g.Type, caps.Graphics)
@@ -69,7 +69,7 @@ func (c *vmCheck) capabilities(ctx context.Context, p Platform) (capabilities, e
 // separately.
 func (c *vmCheck) supported(kind, name string, offered []string) {
 	if name != "" && name != "none" && len(offered) > 0 && !slices.Contains(offered, name) {
-		c.add(need(kind, name), cluster.Blocker, "virsh domcapabilities", "the installed QEMU does not support the %s %s", kind, name)
+		c.add(need(kind, name), cluster.Blocker, "virsh domcapabilities", causeUnsupported, kind, name)
 	}
 }
 

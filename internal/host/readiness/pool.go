@@ -30,7 +30,7 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 		// refers to the pool was therefore started outside the cluster.
 		if c.req.Live != "" {
 			c.add(need("volume", pool+"/"+name), cluster.MigrationBlocker, "clusvcadm -R "+quote(c.svc.FullName()),
-				"the VM was started outside the cluster, so it needs the logical pool %q, which would lock all its volumes; restart the VM", pool)
+				causeNeedsPool, pool)
 		}
 		return def.Device(name)
 	}
@@ -72,7 +72,7 @@ const RelocationBlocker cluster.Severity = "relocation"
 func (c *vmCheck) releasable(ctx context.Context, live domxml.Domain) {
 	var err error
 	if c.onStorage(ctx, func() { err = c.survey.CheckReleasable(ctx, live.Images()) }); err != nil {
-		c.add(need("locks of", c.svc.Name), RelocationBlocker, "lvs", "%v", err)
+		c.add(need("locks of", c.svc.Name), RelocationBlocker, "lvs", causeKeepsLocks, err)
 	}
 }
 
@@ -104,11 +104,11 @@ func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup 
 	case !c.require(err, n, define):
 	case !o.Active && o.Autostart:
 		// cmand starts an inactive autostart pool on demand; see hypervisor.Host.startPools.
-		c.add(n, cluster.Caution, start, "%s is not active; a start or migration will try to activate it", describe(n))
+		c.add(n, cluster.Caution, start, causeActivatable, describe(n))
 	case !o.Active:
-		c.add(n, cluster.Blocker, start, "%s is not active", describe(n))
+		c.add(n, cluster.Blocker, start, causeInactive, describe(n))
 	case !o.Autostart:
-		c.add(n, cluster.Caution, autostart, "%s will not be active after a reboot", describe(n))
+		c.add(n, cluster.Caution, autostart, causeNoAutostart, describe(n))
 	}
 	return o, err == nil && o.Active
 }

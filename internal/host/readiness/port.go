@@ -69,7 +69,7 @@ func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, serv
 	// exited since.
 	if slices.ContainsFunc(earlier, conflicts) && !c.holds(ctx, v) && slices.ContainsFunc(listeners(c.Root, protocol), conflicts) {
 		n := need(strings.ToUpper(protocol)+" port", service)
-		c.add(n, cluster.Blocker, "ss -lnp --"+protocol+" sport = "+service, "%s is in use", describe(n))
+		c.add(n, cluster.Blocker, "ss -lnp --"+protocol+" sport = "+service, causeInUse, describe(n))
 	}
 }
 

@@ -3,7 +3,6 @@ package readiness
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"path/filepath"
 	"slices"
@@ -67,12 +66,12 @@ func Probe(ctx context.Context, n Node, t Target) *Problem {
 }
 
 func unchecked(t Target, check string, err error) *Problem {
-	return &Problem{Need: t.Need, Severity: cluster.Unknown, Check: check, Text: fmt.Sprintf("cannot check %s: %v", t, err), Command: ""}
+	return causeNotChecked.problem(t.Need, cluster.Unknown, check, "", t, err)
 }
 
 func libvirtProblem(root string, t Target, err error) *Problem {
 	if unmet, ok := errors.AsType[Unmet](err); ok {
-		return &Problem{Need: t.Need, Severity: cluster.Blocker, Check: "libvirt", Text: "libvirtd " + string(unmet), Command: RestartLibvirt(root)}
+		return causeUnmet.problem(t.Need, cluster.Blocker, "libvirt", RestartLibvirt(root), "libvirtd", unmet)
 	} else if err != nil {
 		return unchecked(t, "libvirt", err)
 	}
@@ -96,7 +95,7 @@ func storageProblem(t Target, err error) *Problem {
 			host, _, _ := net.SplitHostPort(first)
 			command = "ping " + quote(host)
 		}
-		return &Problem{Need: outage.Target.Need, Severity: outage.Severity, Check: "disks", Text: outage.Error(), Command: command}
+		return causeOutage.problem(outage.Target.Need, outage.Severity, "disks", command, outage)
 	} else if err != nil {
 		return unchecked(t, "disks", err)
 	}
@@ -125,7 +124,7 @@ func probeSystemDisk(root string, t Target) *Problem {
 			reason = "is full"
 		}
 		if reason != "" {
-			return &Problem{Need: t.Need, Severity: cluster.Failing, Check: "disk space", Text: "the file system of " + dir + " " + reason, Command: "df " + quote(dir) + "; dmesg | tail"}
+			return causeUnwritable.problem(t.Need, cluster.Failing, "disk space", "df "+quote(dir)+"; dmesg | tail", dir, reason)
 		}
 	}
 	return nil

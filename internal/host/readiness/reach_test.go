@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -68,7 +69,20 @@ func TestGuestInterfaces(t *testing.T) {
 }
 
 func TestHookMayAddThePort(t *testing.T) {
-	for script, want := range map[string]int{"ip link set eno1.5 master stp": 0, "drbdadm primary $1": 2} {
+	for script, want := range map[string]int{
+		"ip link set eno1.5 master stp":                          0,
+		"[ $# = 4 ] && $IP link set dev eno1.5 \\\n\tmaster stp": 0,
+		`run(["ip", "link", "set", port, "master", bridge])`:     0,
+		"/sbin/brctl addif stp eno1.5":                           0,
+		"#!/bin/sh\n/sbin/ifup eno1.5":                           0,
+		"ifup eno1.5":                                            0,
+		"sudo nmcli c up port":                                   0,
+		"drbdadm primary $1":                                     2,
+		"# see https://example.com/hooks/blob/master/qemu\ntrue": 2,
+		"true # ip link set eno1.5 master stp":                   2,
+		"set -e; curl https://example.com/master/ifup.sh":        2,
+		"echo the master is up":                                  2,
+	} {
 		root := hostFiles(t)
 		writeFiles(t, root, map[string]string{"/etc/libvirt/hooks/qemu": script})
 		node, req := fakeNode(root, &fakeLibvirt{}, "")
@@ -140,5 +154,33 @@ func TestVirtiofs(t *testing.T) {
 	writeFiles(t, root, map[string]string{"/usr/share/qemu/vhost-user/50-virtiofsd.json": `{"type": "fs", "features": ["migrate-precopy"]}`})
 	if got := check(t, root, &fakeLibvirt{}, body)["vm:0"]; len(got) > 0 {
 		t.Errorf("with one that migrates: %v", got)
+	}
+}
+
+func TestHotpluggedCard(t *testing.T) {
+	cards := func(addresses ...string) (body string) {
+		for _, a := range addresses {
+			body += "<interface type='user'><mac address='" + a + "'/></interface>"
+		}
+		return device("%s", body)
+	}
+	for _, c := range []struct{ defined, live, want []string }{
+		{[]string{"52:54:00:00:00:0A"}, []string{"52:54:00:00:00:0a"}, nil},
+		{[]string{"a"}, []string{"a", "b"}, []string{"b"}},
+		{[]string{"a", "b"}, []string{"a"}, nil},
+		{[]string{""}, []string{"a"}, nil},
+		{[]string{""}, []string{"a", "b"}, []string{"b"}},
+	} {
+		node, req := fakeNode(hostFiles(t), &fakeLibvirt{live: "<domain><name>0</name>" + cards(c.live...) + "</domain>"}, cards(c.defined...))
+		var got []string
+		for _, p := range Check(t.Context(), node, req).Problems["vm:0"] {
+			if p.Cause != causeHotpluggedCard.kind || p.Severity != cluster.Caution {
+				t.Errorf("%v: unexpected %+v", c, p)
+			}
+			got = append(got, p.Need.Name)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("defined %q, running %q: hot-plugged %q; want %q", c.defined, c.live, got, c.want)
+		}
 	}
 }

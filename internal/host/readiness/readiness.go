@@ -17,7 +17,8 @@ import (
 
 // Problem is one unmet requirement of a VM.
 type Problem struct {
-	Need     cluster.Need // zero if the check of the VM did not finish
+	Need     cluster.Need  // zero if the check of the VM did not finish
+	Cause    cluster.Cause `json:",omitempty"` // empty in the answer of release 0.8
 	Severity cluster.Severity
 	Check    string // the name of the check, as in the findings of cmand doctor
 	Text     string // names the object, but neither the VM nor the node

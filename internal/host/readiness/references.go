@@ -158,13 +158,13 @@ func (c *vmCheck) references(ctx context.Context) {
 	c.subject = "devices"
 	// For elements in other XML namespaces, report only the location, because the values can be secrets.
 	for _, path := range foreign {
-		c.add(need("element", path), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "<%s> is not checked; make sure that every node has what it refers to", path)
+		c.add(need("element", path), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), causeUnknownElement, path)
 	}
 }
 
 func (c *vmCheck) notChecked(_ context.Context, v domxml.Value) {
 	n := need("reference", v.Text+" in "+strings.TrimPrefix(v.Path, "devices/"))
-	c.add(n, cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "%s is not checked; make sure that every node has it", n.Name)
+	c.add(n, cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), causeUnknownReference, n.Name)
 }
 
 // exists returns the rule for a file that QEMU opens, and that must therefore exist.
@@ -222,7 +222,7 @@ func (c *vmCheck) program(ctx context.Context, name string) bool {
 		}
 	}
 	pkg := cmp.Or(packages[name], name)
-	c.add(need("program", name), cluster.Blocker, "apt-get install "+pkg+" || dnf install "+pkg, "%s, which libvirt runs for the VM, is not installed", name)
+	c.add(need("program", name), cluster.Blocker, "apt-get install "+pkg+" || dnf install "+pkg, causeNoProgram, name)
 	return false
 }
 

@@ -23,13 +23,13 @@ func (c *vmCheck) service(ctx context.Context) {
 		return
 	}
 	for _, text := range r.Missing {
-		c.note(&Problem{Need: whole, Severity: cluster.StartBlocker, Check: SoftwareCheck, Text: text, Command: ""})
+		c.note(causeNoSoftware.problem(whole, cluster.StartBlocker, SoftwareCheck, "", text))
 	}
 	for _, text := range r.Obstacles {
-		c.add(whole, cluster.StartBlocker, "ccs --lsservices", "%s", text)
+		c.add(whole, cluster.StartBlocker, "ccs --lsservices", causeResourceObstacle, text)
 	}
 	for _, text := range r.Advice {
-		c.add(whole, cluster.Unchecked, "man cluster-resources", "%s", text)
+		c.add(whole, cluster.Unchecked, "man cluster-resources", causeResourceAdvice, text)
 	}
 	locate := func(path string) (l storage.Location) {
 		c.onStorage(ctx, func() { l = c.survey.Locate(ctx, domxml.Disk{Type: "block", Source: domxml.Source{Dev: path}}) })

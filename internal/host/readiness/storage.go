@@ -131,7 +131,7 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 		if err := c.survey.CheckReplicas(ctx, l, node); err != nil {
 			// This DRBD problem is filed under NeedLogin because, like a failed SSH login to the node, it
 			// affects only migrations to that node.
-			c.add(cluster.Need{Kind: cluster.NeedLogin, Name: node}, cluster.MigrationBlocker, "drbdadm status", "%v", err)
+			c.add(cluster.Need{Kind: cluster.NeedLogin, Name: node}, cluster.MigrationBlocker, "drbdadm status", causeOnePrimary, err)
 		}
 	}
 	n := need(r.kind, cmp.Or(d.Path(), d.Source.Protocol))
@@ -140,7 +140,7 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 		return l
 	}
 	if l.Unmounted != "" && r.missing != "" {
-		c.add(n, r.missing, "mount "+quote(l.Unmounted), "%s is missing, because %s is not mounted", d.Path(), l.Unmounted)
+		c.add(n, r.missing, "mount "+quote(l.Unmounted), causeNotMounted, d.Path(), l.Unmounted)
 		return l
 	}
 	if r.drive != "" && r.missing != "" && errors.Is(lookupError(l.Err), Missing) {
@@ -151,10 +151,10 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 		return l
 	}
 	if l.Multipath != "" {
-		c.add(n, cluster.Caution, "virsh edit "+quote(c.svc.Name), "%s", storage.SinglePath(d.Path(), l.Multipath))
+		c.add(n, cluster.Caution, "virsh edit "+quote(c.svc.Name), causeSinglePath, storage.SinglePath(d.Path(), l.Multipath))
 	}
 	if l.Unshareable != nil {
-		c.add(n, cluster.MigrationBlocker, "lvs", "%v", l.Unshareable)
+		c.add(n, cluster.MigrationBlocker, "lvs", causeUnshareable, l.Unshareable)
 	}
 	if l.Local != "" && d.Durable() {
 		c.unshared(l.Local)
@@ -190,7 +190,7 @@ func (c *vmCheck) isOldCopy(ctx context.Context, name string, d domxml.Disk, l s
 	case errors.As(err, new(vmrecord.OtherShare)):
 		remedy = "findmnt -T " + path + " # " + vmrecord.Remedy(service, err)
 	}
-	c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, "%v", err)
+	c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, causeOtherCopy, err)
 	return true
 }
 
@@ -230,7 +230,7 @@ func missingRemedy(path string) string {
 func (c *vmCheck) unshared(storage string) {
 	if c.mayMove() {
 		c.add(need("shared storage for", storage), cluster.Unshared, "virsh domblklist "+quote(c.svc.Name),
-			"a writable disk is on %s; after a failover the VM would find a different disk or none", storage)
+			causeLocalDisk, storage)
 	}
 }
 
@@ -241,7 +241,7 @@ func (c *vmCheck) unsafeMigration(d domxml.Disk, l storage.Location) {
 	isImage := len(l.Targets) > 0 && l.Targets[0].Need.Kind == cluster.NeedMount
 	if !allowed && isImage && len(c.req.MigrateTo[c.svc.FullName()]) > 0 {
 		c.add(need("shared storage for", l.Local), cluster.MigrationBlocker, "virsh domblklist "+quote(c.svc.Name),
-			"libvirt refuses to migrate a VM with a writable disk on %s; move the disk to shared storage", l.Local)
+			causeUnsafeMigration, l.Local)
 	}
 }
 
@@ -255,7 +255,7 @@ func (c *vmCheck) spareServers(ctx context.Context, servers []Target) {
 	wg.Wait()
 	for _, p := range problems {
 		if p != nil {
-			c.add(p.Need, cluster.Caution, p.Command, "%s", p.Text)
+			c.add(p.Need, cluster.Caution, p.Command, causeOutage, p.Text)
 		}
 	}
 }
@@ -286,7 +286,7 @@ func (c *vmCheck) backingChain(ctx context.Context, d domxml.Disk, l storage.Loc
 			return
 		}
 	}
-	c.add(need("backing chain", top), cluster.Blocker, command, "the backing chain of %s is circular or longer than %d images", top, maxChain)
+	c.add(need("backing chain", top), cluster.Blocker, command, causeEndlessChain, top, maxChain)
 }
 
 // backingPath resolves the backing file name that is stored in an image. It returns "" for a URL.

@@ -94,7 +94,7 @@ func (c *vmCheck) hugePages(ctx context.Context) {
 		}
 		if live, known := c.liveDocument(ctx); known && (live == nil || live.HugePages == nil) && !enough() {
 			c.add(need("huge pages", fmt.Sprintf("%d of %d KiB", wanted, size)), cluster.Blocker, "virsh freepages --all",
-				"fewer than %d huge pages of %d KiB are free", wanted, size)
+				causeNoHugePages, wanted, size)
 		}
 	}
 }

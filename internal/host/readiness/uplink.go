@@ -2,9 +2,9 @@ package readiness
 
 import (
 	"context"
-	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
@@ -19,13 +19,15 @@ func (n Node) readLinks() (netlink.Links, error) {
 }
 
 // addsPort matches the commands with which a script adds a port to a bridge.
-var addsPort = regexp.MustCompile(`\b(master|addif|ifup|nmcli)\b`)
+// Comments do not count, and neither does a word in a path or an address.
+var addsPort = regexp.MustCompile(`(?m)^(?:[^#\n]|[^\s#]#)*?(?:` +
+	`\bset\b[^\n]*?[\s"']master["']?[\s,]|[\s"']addif["']?[\s,]|(?:^|[\s"'(;&|=]|bin/)(?:ifup|nmcli)(?:$|[\s"']))`)
 
 // noteWiring reports which links have an uplink. No link is known to lack one if a libvirt hook may add the port when a
 // guest starts.
 func (r *round) noteWiring(hooks []string) {
 	all, _ := r.links() // the check of each VM reports the error
-	hooked := slices.ContainsFunc(hooks, func(file string) bool { return addsPort.MatchString(attribute(file)) })
+	hooked := slices.ContainsFunc(hooks, func(file string) bool { return addsPort.MatchString(strings.ReplaceAll(attribute(file), "\\\n", " ")) })
 	for _, l := range all {
 		switch wiring := all.Wiring(l); {
 		case wiring == netlink.Wired:
@@ -57,13 +59,31 @@ func (c *vmCheck) plugged(ctx context.Context, live *domxml.Domain) {
 	}
 }
 
+// hotplugged warns about the network cards of a running VM that its definition lacks.
+func (c *vmCheck) hotplugged(live *domxml.Domain) {
+	var extra []string
+	for _, n := range live.Interfaces {
+		same := func(o domxml.Interface) bool { return strings.EqualFold(o.MAC.Address, n.MAC.Address) }
+		if !slices.ContainsFunc(c.domain.Interfaces, same) {
+			extra = append(extra, n.MAC.Address)
+		}
+	}
+	for _, n := range c.domain.Interfaces {
+		if n.MAC.Address == "" && len(extra) > 0 { // libvirt has chosen the address, and lists hot-plugged cards last
+			extra = extra[1:]
+		}
+	}
+	for _, address := range extra {
+		c.add(need("network card", address), cluster.Caution, "virsh edit "+quote(c.svc.Name)+" # add the card if the change is permanent", causeHotpluggedCard, address)
+	}
+}
+
 // unplugged returns the problem of an interface in live XML whose device has left its bridge or has vanished, or nil.
 // A tap that an administrator has moved to another bridge has none.
 func unplugged(all netlink.Links, n domxml.Interface) *Problem {
 	name, bridge := n.Target.Dev, n.Source.Bridge
-	lost := func(command, cause string) *Problem {
-		return &Problem{Need: uplinkTarget("", name).Need, Severity: cluster.Failing, Check: "uplinks", Command: command,
-			Text: cause + ", so the guest cannot reach the network"}
+	lost := func(command string, why cause, from string) *Problem {
+		return why.problem(uplinkTarget("", name).Need, cluster.Failing, "uplinks", command, name, from)
 	}
 	device, exists := all.Named(name)
 	named, _ := all.Named(bridge)
@@ -71,9 +91,9 @@ func unplugged(all netlink.Links, n domxml.Interface) *Problem {
 	switch {
 	case name == "" || n.Link.State == "down":
 	case n.Type == "direct" && !exists:
-		return lost("clusvcadm --migrate VM # or detach and attach the interface", name+" has been deleted together with interface "+n.Source.Dev)
+		return lost("clusvcadm --migrate VM # or detach and attach the interface", causeTapDeleted, n.Source.Dev)
 	case kernelBridge && exists && device.Master == "":
-		return lost("ip link set "+quote(name)+" master "+quote(bridge), name+" has left bridge "+bridge)
+		return lost("ip link set "+quote(name)+" master "+quote(bridge), causeTapUnplugged, bridge)
 	}
 	return nil
 }
@@ -91,15 +111,15 @@ func probeLink(all netlink.Links, t Target) *Problem {
 	if t.Path == "bridge" {
 		command += " add " + quote(name) + " type bridge # also add it, with a port, to the network configuration"
 	}
-	return &Problem{Need: t.Need, Severity: cluster.Blocker, Check: "bridges", Text: t.Path + " " + name + " does not exist", Command: command}
+	return causeNoLink.problem(t.Need, cluster.Blocker, "bridges", command, t.Path, name)
 }
 
 // LostUplink returns a problem if the guests on a link cannot reach the network, and nil otherwise.
 func LostUplink(all netlink.Links, l netlink.Link) *Problem {
-	lost := func(command, cause, link string) *Problem {
-		effect := " on " + link + " cannot reach the network"
-		return &Problem{Need: uplinkTarget("", l.Name).Need, Severity: cluster.Failing, Check: "uplinks", Command: command,
-			Text: cause + ", so VMs" + effect, TreeText: cause + ", so addresses" + effect}
+	lost := func(command string, why cause, values ...any) *Problem {
+		p := why.problem(uplinkTarget("", l.Name).Need, cluster.Failing, "uplinks", command, append(values, "VMs")...)
+		p.TreeText = why.text(append(values, "addresses")...)
+		return p
 	}
 	switch uplink, dead := all.DeadUplink(l); {
 	case l.Kind == "openvswitch":
@@ -108,15 +128,15 @@ func LostUplink(all netlink.Links, l netlink.Link) *Problem {
 		// A link that is down has no known carrier. libvirt sets it up when it starts or resumes a guest on it.
 		carriesGuest := func(o netlink.Link) bool { return o.Kind == "macvtap" && o.Parent == l.Name && o.Up }
 		if slices.ContainsFunc(all, carriesGuest) {
-			return lost("ip link set "+quote(l.Name)+" up", "interface "+l.Name+" is down", "it")
+			return lost("ip link set "+quote(l.Name)+" up", causeUplinkDown, "interface", l.Name)
 		}
 	case l.Kind != "bridge" && !l.Carrier:
-		return lost("ip link show "+quote(l.Name)+" # check the cable and the switch port", "interface "+l.Name+" has no carrier", "it")
+		return lost("ip link show "+quote(l.Name)+" # check the cable and the switch port", causeNoCarrier, l.Name)
 	case !l.Up && len(all.Uplinks(l)) > 0:
-		return lost("ip link set "+quote(l.Name)+" up", "bridge "+l.Name+" is down", "it")
+		return lost("ip link set "+quote(l.Name)+" up", causeUplinkDown, "bridge", l.Name)
 	case dead:
 		return lost("ip link show master "+quote(uplink.Master)+" # check the cable and the switch port",
-			fmt.Sprintf("%s, the uplink of bridge %s, has no carrier", uplink.Name, uplink.Master), "this bridge")
+			causeDeadUplink, uplink.Name, uplink.Master)
 	}
 	return nil
 }

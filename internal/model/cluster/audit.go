@@ -15,12 +15,14 @@ type Audit struct {
 	Testing bool                 `json:",omitempty"` // the node is making a real test
 	// Paths says why VMs cannot migrate from this node, by the name of the target.
 	Paths map[string]string `json:",omitempty"`
+	// HostUUID is libvirt's. It is empty if that is unknown, or if the cluster migrates no VMs by itself.
+	HostUUID string `json:",omitempty" since:"16"`
 }
 
 // Equal reports whether two audits are identical.
 func (a Audit) Equal(b Audit) bool {
 	sameResults := maps.Equal(a.BMCs, b.BMCs) && maps.Equal(a.Tests, b.Tests) && maps.Equal(a.Paths, b.Paths)
-	return sameResults && a.Host == b.Host && a.Testing == b.Testing
+	return sameResults && a.Host == b.Host && a.Testing == b.Testing && a.HostUUID == b.HostUUID
 }
 
 // Identity tells one machine from another. A field is empty if it cannot be read.
@@ -60,6 +62,11 @@ const (
 // NoWatchdog is the text of a DefectWatchdog.
 func NoWatchdog(node string) string {
 	return "fence_watchdog cannot fence " + node + ", because its cmand has no watchdog device"
+}
+
+// SameHostUUID says why no VM can migrate between two nodes, and what to do.
+func SameHostUUID(uuid string) string {
+	return "both nodes have the host UUID " + uuid + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf or virtqemud.conf"
 }
 
 // HasDefect reports whether a node has a defect of that kind.

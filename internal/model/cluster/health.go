@@ -69,9 +69,19 @@ func (s Severity) Replicated() bool {
 // HarmsRunningVM reports whether a problem of this severity also affects a VM that already runs.
 func (s Severity) HarmsRunningVM() bool { return s == Hung || s == Failing }
 
+// Cause is the kind of a Problem. Package readiness defines more kinds, and words them.
+type Cause string
+
+// The causes that are found outside package readiness.
+const (
+	CausePortless Cause = "portless" // a bridge lacks its uplink
+	CauseHang     Cause = "hang"     // a probe does not return
+)
+
 // Problem is a need that a node does not meet.
 type Problem struct {
 	Need     Need
+	Cause    Cause `json:",omitempty" since:"16"`
 	Severity Severity
 	Text     string   // description for display; names the needed object, but neither the VM nor the node
 	Services []string `json:",omitempty"` // the affected VMs, sorted; empty means all VMs
@@ -112,8 +122,18 @@ type NodeHealth struct {
 
 // PortlessProblem is the problem of VMs whose bridge, or the bridge below their interface, lacks its uplink.
 func PortlessProblem(link string, services ...string) Problem {
-	return Problem{Need: Need{Kind: NeedUplink, Name: link}, Severity: Failing, Services: services,
+	return Problem{Need: Need{Kind: NeedUplink, Name: link}, Cause: CausePortless, Severity: Failing, Services: services,
 		Text: "VMs on " + link + " cannot reach the network (" + link + " has no uplink port)"}
+}
+
+// IsPortless reports whether the problem is a PortlessProblem.
+func (p Problem) IsPortless() bool {
+	return p.Cause == CausePortless || p.Cause == "" && p.Severity == Failing && p.Text == portless15(p.Need.Name)
+}
+
+// portless15 is the text by which protocol 15 marks CausePortless.
+func portless15(link string) string {
+	return "VMs on " + link + " cannot reach the network (" + link + " has no uplink port)"
 }
 
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
@@ -121,6 +141,13 @@ func IsTree(service string) bool { return strings.HasPrefix(service, "service:")
 
 // Protocol15 returns the part of the report that release 0.8 knows.
 func (h NodeHealth) Protocol15() NodeHealth {
+	h.Problems = slices.Clone(h.Problems)
+	for i, p := range h.Problems {
+		if p.Cause == CausePortless {
+			h.Problems[i].Text = portless15(p.Need.Name)
+		}
+		h.Problems[i].Cause = ""
+	}
 	h.Services = maps.Clone(h.Services)
 	for name, facts := range h.Services {
 		facts.Disks = slices.Clone(facts.Disks)
@@ -150,5 +177,6 @@ func (h NodeHealth) Equal(other NodeHealth) bool {
 }
 
 func (p Problem) equal(o Problem) bool {
-	return p.Need == o.Need && p.Severity == o.Severity && p.Text == o.Text && slices.Equal(p.Services, o.Services)
+	sameKind := p.Need == o.Need && p.Cause == o.Cause && p.Severity == o.Severity
+	return sameKind && p.Text == o.Text && slices.Equal(p.Services, o.Services)
 }

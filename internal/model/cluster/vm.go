@@ -32,9 +32,10 @@ type VMEvent struct {
 type Health struct {
 	OK bool // the VM or service is active and needs no recovery
 	// Detail explains why OK is false. If OK is true, Detail describes a condition that needs an
-	// administrator's attention anyway, e.g. "paused, I/O error". The text begins with libvirt's terms for
-	// the state and the reason. Detail is empty if there is no problem.
+	// administrator's attention anyway, e.g. "paused, I/O error". Detail is empty if there is no problem.
 	Detail string
+	// Off is set for a VM without a process. It is libvirt's reason for "shut off", or Undefined.
+	Off string
 	// Fault is set for a VM that exists but does not work. Detail describes it.
 	Fault Fault
 	// Active is set if a probe of the VM's storage fails, but the guest has recently completed disk requests.
@@ -53,6 +54,9 @@ type Health struct {
 	// FailedResources names the failed non-critical resources, separated by commas.
 	FailedResources string
 }
+
+// Undefined is the Health.Off of a VM that libvirt does not know, as after the end of a transient one.
+const Undefined = "undefined"
 
 // Suspended reports whether an administrator has paused the guest, which then stays paused.
 func (m VM) Suspended() bool {

@@ -194,7 +194,7 @@ func (s sshOptions) failure(raw net.Conn, skipped []string, err error) error {
 	}
 	if strings.Contains(err.Error(), "unable to authenticate") {
 		tried := slices.DeleteFunc(slices.Clone(s.identities), func(file string) bool { return !exists(file) })
-		return keyless{fmt.Errorf("authentication failed for %s with %s", s.user, strings.Join(append([]string{strings.Join(tried, ", ")}, skipped...), "; "))}
+		return keyless{fmt.Errorf("%w for %s with %s", ErrKeyRejected, s.user, strings.Join(append([]string{strings.Join(tried, ", ")}, skipped...), "; "))}
 	}
 	return err
 }
@@ -227,7 +227,7 @@ func (s sshOptions) signers() (keys []ssh.Signer, faults []string, err error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, nil, keyless{fmt.Errorf("no usable private key (%s)", cmp.Or(strings.Join(faults, "; "), "none exists"))}
+		return nil, nil, keyless{fmt.Errorf("%w (%s)", ErrNoKey, cmp.Or(strings.Join(faults, "; "), "none exists"))}
 	}
 	for _, f := range certificates {
 		signer, err := certify(f, keys)

@@ -20,6 +20,14 @@ import (
 // keyless is a cause of a failed login that an exchange of keys removes.
 type keyless struct{ error }
 
+func (k keyless) Unwrap() error { return k.error }
+
+// Causes of a failed login.
+var (
+	ErrNoKey       = errors.New("no usable private key")
+	ErrKeyRejected = errors.New("authentication failed")
+)
+
 // LacksKeys reports whether a login has failed only because the two hosts have not exchanged keys. It is false for
 // a host key that has changed.
 func LacksKeys(err error) bool {

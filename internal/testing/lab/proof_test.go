@@ -149,6 +149,36 @@ func TestRealFenceTest(t *testing.T) {
 	awaitCheck(t, host2, "CRITICAL - .*the node that ran the agent went down")
 }
 
+// TestNoVMCanMigrate has faults that prevent every migration although the SSH login works.
+func TestNoVMCanMigrate(t *testing.T) {
+	prereq.Long(t)
+	s := blankHosts(t, 2)
+	host1, host2 := s.host1, s.host2
+	wantOutput(t, host1, setUpOnLUN+withBMCs(host1, host2), "Cluster alpha is running")
+	s.protectGuest(t)
+	awaitCheck(t, host1, "CLUSTER OK")
+	restartLibvirtd := func(settings string) {
+		if err := host2.WriteFile("/etc/libvirt/libvirtd.conf", settings, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		shell(t, host2, "pkill -x libvirtd; while pgrep -x libvirtd; do sleep 0.1; done")
+		if err := host2.Start(t.Context(), "libvirtd"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	restartLibvirtd(libvirtdConf(host1))
+	awaitCheck(t, host1, "WARNING - VMs cannot migrate between host1.* and host2.*host_uuid")
+	restartLibvirtd(libvirtdConf(host2))
+	awaitCheck(t, host1, "CLUSTER OK")
+
+	const reload = " /etc/ssh/sshd_config; pkill -HUP -o -x sshd"
+	shell(t, host2, "sed -i '1i DisableForwarding yes'"+reload)
+	try(t, host1, "clusvcadm", "--dry-run", "--reboot", host1.ClusterName()) // it has the paths tested at once
+	awaitCheck(t, host1, "WARNING - VMs cannot migrate from host1.*DisableForwarding")
+	shell(t, host2, "sed -i 1d"+reload)
+	awaitCheck(t, host1, "CLUSTER OK")
+}
+
 // TestMigrationPathSlips changes to direct paths that cannot work, and breaks one that did.
 func TestMigrationPathSlips(t *testing.T) {
 	prereq.Long(t)
