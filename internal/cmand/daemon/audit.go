@@ -200,7 +200,8 @@ func (a *auditor) auditRoutes(ctx context.Context) (settled bool) {
 
 // hostUUID returns the value for cluster.Audit.HostUUID.
 func (a *auditor) hostUUID(ctx context.Context) (string, error) {
-	if c := a.devices.FenceView(ctx).Conf; c == nil || len(audit.Essential(c, a.self)) == 0 {
+	var c *conf.Config
+	if !a.query(ctx, func() { c = a.conf() }) || len(audit.Essential(c, a.self)) == 0 {
 		return "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTime)

@@ -56,13 +56,9 @@ func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history 
 	for line := range bytes.Lines(text) {
 		var e cluster.Entry
 		if json.Unmarshal(line, &e) == nil && e.What != "" {
-			if reason := secrets.Redact(e.Reason); reason != e.Reason {
-				e.Reason, bare = reason, true
-			}
-			if f := e.Fence; f != nil { // the reason contains these texts
-				f.Cause, f.Error = secrets.Redact(f.Cause), secrets.Redact(f.Error)
-			}
-			h.entries = append(h.entries, e)
+			safe := e.Redacted(secrets.Redact)
+			bare = bare || safe.Reason != e.Reason // the reason contains the other texts
+			h.entries = append(h.entries, safe)
 		}
 		h.lines++
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // With outage_timeout, each proven contact with a quorum lets this node keep its services for a limited time. Until
@@ -25,6 +26,8 @@ type outage struct {
 	until    time.Time     // as in the latest Keep
 	stopAt   time.Time     // when cmand stops the services; zero once that time has passed
 	returned time.Time     // when a heartbeat last returned within a quorum; zero after a view
+	// shared holds when a heartbeat last returned within a quorum that had each node. That node has had the same proof.
+	shared map[cluster.NodeID]time.Time
 
 	sent   rgmanager.OutageAccepted
 	sentAt time.Time
@@ -95,7 +98,21 @@ func (c *Core) renewKeep(sent time.Time) {
 	case sent.After(o.returned):
 		c.keep(o.returned.Add(o.limit))
 		o.returned = c.now
+		if o.shared == nil {
+			o.shared = map[cluster.NodeID]time.Time{}
+		}
+		for _, id := range c.View().Members {
+			o.shared[id] = c.now
+		}
 	}
+}
+
+// peerKeepsUntil estimates when a lost node that is still running ends its services. It returns zero if that is unknown.
+func (c *Core) peerKeepsUntil(id cluster.NodeID) time.Time {
+	if at, seen := c.outage.shared[id]; seen && c.replica.Manager().Spares(id) {
+		return at.Add(c.Conf().OutageTimeout)
+	}
+	return time.Time{}
 }
 
 // lacksDeviceVote reports whether the quorum needs a vote that the device does not confirm. corosync reports the end

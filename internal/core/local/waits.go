@@ -27,29 +27,76 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 			s.Incident.Cause = strings.TrimSuffix(s.Incident.Cause, ".") + "; " + c.announcement(s.Name, *f)
 		}
 	}
-	proceeds := c.InStep() && c.unsaved == nil // a node that cannot write its state fences nobody
-	for i, f := range st.Fencing {
-		if v := c.victims[f.Node]; v.wait.Cause != "" && proceeds {
-			why := v.wait.Cause.Explain()
-			noDevice := slices.Contains(c.Conf().FencedOnlyByWatchdog(), c.Conf().NodeName(f.Node))
-			if v.wait.Cause == fencewait.Unanswered && noDevice {
-				why = "it does not answer, and only its watchdog can fence it"
-			}
-			if at := v.waitAt.Add(v.wait.Grace); v.wait.Grace > 0 && at.Before(v.deadline()) {
-				why += ", and it is fenced at " + clockTime(at) + " if it stays silent"
-			}
-			if !now.After(v.deadline()) { // a stalled member or ring delays the timers
-				why += "; the cluster waits until about " + clockTime(v.deadline())
-			}
-			remedy := "if the node is off, fence_ack_manual %s ends the wait"
-			if v.wait.Cause == fencewait.Alive && noDevice {
-				remedy = "repair the cluster network within outage_timeout, or switch the node off and then run fence_ack_manual %s"
-			} else if v.wait.Cause == fencewait.Alive {
-				remedy = "repair the cluster network within outage_timeout, or run fence_node %s"
-			}
-			st.Fencing[i].Waiting = why + "; " + fmt.Sprintf(remedy, c.Conf().NodeName(f.Node))
+	if c.RidesOutage(now) && !c.Disarmed() && slices.ContainsFunc(m.Names(), func(name string) bool { return m.MayRunOn(name).Has(c.local) }) {
+		st.KeptUntil = c.outage.stopAt.Unix()
+	}
+	if len(st.Fencing) == 0 || !c.InStep() || c.unsaved != nil { // a node that cannot write its state fences nobody
+		return
+	}
+	fencedAt := map[cluster.NodeID]int64{}
+	for i := range st.Fencing {
+		if f := &st.Fencing[i]; c.victims[f.Node].wait.Cause != "" {
+			c.explainFencing(f, now)
+			fencedAt[f.Node] = f.Wait.FencedAt
 		}
 	}
+	for i, s := range st.Services {
+		var times []int64
+		for _, id := range m.MayRunOn(s.Name) {
+			times = append(times, fencedAt[id])
+		}
+		if certain := len(times) > 0 && !slices.Contains(times, 0); certain && s.Incident != nil && !s.Stranded {
+			st.Services[i].RestartsAt = slices.Max(times)
+		}
+	}
+}
+
+// explainFencing sets Wait and Waiting.
+func (c *Core) explainFencing(f *cluster.Fencing, now time.Time) {
+	m, v := c.replica.Manager(), c.victims[f.Node]
+	future := func(t time.Time) int64 { // a stalled member or ring delays the timers
+		if now.After(t) {
+			return 0
+		}
+		return t.Unix()
+	}
+	w := &cluster.FencingWait{Why: v.wait.Cause.Explain(), Alive: v.wait.Cause == fencewait.Alive, Until: future(v.deadline())}
+	if v.wait.Cause == fencewait.Unanswered && f.NoDevice {
+		w.Why = "it does not answer, and only its watchdog can fence it"
+	}
+	f.Waiting = w.Why
+	if m.WatchdogFences(f.Node) {
+		w.FencedAt = w.Until
+	}
+	if at := v.waitAt.Add(v.wait.Grace); v.wait.Grace > 0 && at.Before(v.deadline()) {
+		w.FencedAt = future(at)
+		f.Waiting += ", and it is fenced at " + clockTime(at) + " if it stays silent"
+	}
+	if w.Until != 0 {
+		f.Waiting += "; the cluster waits until about " + cluster.Clock(w.Until)
+	}
+	if w.Alive || v.wait.Cause == fencewait.Unanswered {
+		w.KeptUntil = future(c.peerKeepsUntil(f.Node))
+	}
+	w.Remedy = remedy(c.Conf().NodeName(f.Node), w, f.NoDevice)
+	f.Wait, f.Waiting = w, f.Waiting+"; "+w.Remedy
+}
+
+// remedy says how to end the wait for a node's fencing.
+func remedy(node string, w *cluster.FencingWait, noDevice bool) string {
+	repair := "repair the cluster network"
+	if w.KeptUntil != 0 {
+		repair += " before " + cluster.Clock(w.KeptUntil)
+	}
+	switch {
+	case w.Alive && noDevice:
+		return repair + "; switching the node off and running fence_ack_manual " + node + " ends the wait, but stops its guests hard"
+	case w.Alive:
+		return repair + "; " + cluster.FenceAdvice(node)
+	case w.KeptUntil != 0:
+		return "if it is only cut off, " + repair + "; " + cluster.AckAdvice(node)
+	}
+	return cluster.AckAdvice(node)
 }
 
 // announcement says when fault_fencing resets a node, and how to prevent that.
@@ -115,7 +162,7 @@ func (c *Core) missingVotes() string {
 	if d := c.device; d != nil && d.Disk != nil && d.Disk.Rivalled {
 		return text + "; the other side is running, so repair the cluster network"
 	}
-	return text + "; repair that, or verify that every missing node is off and run '" + wayOut + "'"
+	return text + "; repair that, or verify that every missing node is off and run '" + wayOut + "'; if one is not, that can run guests twice"
 }
 
 // outageProblem says why a configured outage_timeout does not protect this node's services, or returns "".

@@ -147,7 +147,7 @@ func (m *Manager) degradedCause(s *service) string {
 func (m *Manager) unmanagedCopy(nodes cluster.NodeIDs) string {
 	for _, id := range nodes {
 		if name := m.nodeName(id); m.node(id).SelfFenced {
-			return "the VM may be running on " + name + ", whose watchdog has ended only managed guests; if the node is off, fence_ack_manual " + name + " ends the wait"
+			return "the VM may be running on " + name + ", whose watchdog has ended only managed guests; " + cluster.AckAdvice(name)
 		}
 	}
 	return ""

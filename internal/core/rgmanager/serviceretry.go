@@ -80,5 +80,8 @@ func (m *Manager) retryNotice(s *service) string {
 	if s.hasGuest() || !wanted || !failed || !m.retries(s) {
 		return ""
 	}
+	if !s.conf.HasExclusiveDisk() {
+		return "; the cluster repeats the start"
+	}
 	return "; the cluster repeats the start; before you work on its disks, run clusvcadm -d " + cluster.ShellWord(s.name)
 }

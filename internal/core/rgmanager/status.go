@@ -48,6 +48,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		}
 		if v := n.Victim; n.victim() {
 			f := cluster.Fencing{Node: id, Since: m.Shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String(), Running: m.foundRunning(id)}
+			f.NoDevice = !slices.ContainsFunc(m.methods(id), m.usesDevice)
 			for _, a := range v.Tried {
 				f.Tried = append(f.Tried, a.shown())
 			}
@@ -75,7 +76,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		if svc.WaitsFor, svc.Booting = s.waitsFor(), s.booting(); s.needsPings() {
 			svc.Agent = s.Agent
 		}
-		svc.Unready = s.overdue()
+		svc.Unready, svc.Stranded = s.overdue(), svc.Incident != nil && m.lacksTarget(s, online)
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		svc.FaultFencing = coming.of(s)
 		st.Services = append(st.Services, svc)

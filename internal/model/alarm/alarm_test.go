@@ -53,7 +53,7 @@ func TestFailoverIsOneCriticalAlarm(t *testing.T) {
 	f.Status.Services[0].LastOwner = 2
 	for attempts, want := range []alarm.Code{alarm.NodeOffline, alarm.FencingFailed} {
 		f.Status.Fencing = []cluster.Fencing{{Node: 2, Attempts: attempts}}
-		if got := alarm.List(f); len(got) != 1 || got[0].Code != want || got[0].Severity != alarm.Critical || !strings.Contains(got[0].Text, "vm:a cannot fail over") {
+		if got := alarm.List(f); len(got) != 1 || got[0].Code != want || got[0].Severity != alarm.Critical || !slices.Equal(got[0].Affects, []string{"vm:a"}) {
 			t.Errorf("after %d attempts: %+v", attempts, got)
 		}
 	}
@@ -95,5 +95,54 @@ func TestWitnessIsNoQuorumDisk(t *testing.T) {
 	f.Status.Device.Disk.Witness = true
 	if got := alarm.List(f)[0].Text; got != "the witness /w does not vote" {
 		t.Errorf("the text is %q", got)
+	}
+}
+
+// The text before the first ": " is the subject of the mail.
+func TestAlarmBeginsWithTheOutcome(t *testing.T) {
+	at := func(minute int) int64 { return time.Date(2027, 1, 1, 12, minute, 0, 0, time.Local).Unix() }
+	for want, change := range map[string]func(*cluster.Fencing, []cluster.Service){
+		"n2 is unreachable; vm:a, vm:b restart at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+			f.Wait, s[0].RestartsAt, s[1].RestartsAt = &cluster.FencingWait{FencedAt: at(4), KeptUntil: at(3)}, at(4), at(4)
+		},
+		"n2 is unreachable; vm:a restarts at about 12:04:00; vm:b cannot restart on another node": func(f *cluster.Fencing, s []cluster.Service) {
+			f.Wait, s[0].RestartsAt, s[1].Stranded = &cluster.FencingWait{FencedAt: at(4)}, at(4), true
+		},
+		"n2 is cut off; without a repair, its services are stopped hard at about 12:03:00; vm:a, vm:b restart at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+			f.Wait, s[0].RestartsAt, s[1].RestartsAt = &cluster.FencingWait{Alive: true, FencedAt: at(4), KeptUntil: at(3)}, at(4), at(4)
+		},
+		"n2 is unreachable; vm:a, vm:b restart if its fencing succeeds, which is tried by about 12:04:00": func(f *cluster.Fencing, _ []cluster.Service) {
+			f.Wait = &cluster.FencingWait{Until: at(4)}
+		},
+		"n2 is unreachable; it is fenced at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+			f.Wait = &cluster.FencingWait{FencedAt: at(4)}
+			clear(s)
+		},
+		"n2 is unreachable; vm:a, vm:b restart once n2 is fenced": func(f *cluster.Fencing, _ []cluster.Service) { f.By = 1 },
+		"n2 is not fenced; vm:a, vm:b wait for it":                func(f *cluster.Fencing, _ []cluster.Service) { f.LastError = "n2 runs guests" },
+		"n2 cannot be fenced, so vm:a, vm:b cannot fail over":     func(f *cluster.Fencing, _ []cluster.Service) { f.Attempts, f.LastError = 1, "no route" },
+	} {
+		f := alarmtest.With(alarm.NodeOffline, alarm.ServiceBlocked)
+		st := &f.Status
+		st.Services[0].LastOwner, st.Fencing = 2, []cluster.Fencing{{Node: 2}}
+		st.Services = append(st.Services, st.Services[0])
+		st.Services[1].Name = "vm:b"
+		change(&st.Fencing[0], st.Services)
+		if got, _, _ := strings.Cut(alarm.List(f)[0].Text, ": "); got != want {
+			t.Errorf("the alarm begins with %q; want %q", got, want)
+		}
+	}
+}
+
+func TestOfferedCommandsWork(t *testing.T) {
+	if a := alarm.List(alarmtest.With(alarm.ServiceDown, alarm.Locked))[0]; a.Command != "clusvcadm -u" {
+		t.Errorf("a locked cluster is offered %q", a.Command)
+	}
+	for _, noDevice := range []bool{false, true} {
+		f := alarmtest.With(alarm.NodeOffline)
+		f.Status.Fencing = []cluster.Fencing{{Node: 2, LastError: "n2 runs guests", NoDevice: noDevice}}
+		if a := alarm.List(f)[0]; strings.Contains(a.Action, "fence_node") == noDevice || strings.Contains(a.Action, "off hard") == noDevice {
+			t.Errorf("without a device: %t; the advice is %q", noDevice, a.Action)
+		}
 	}
 }

@@ -3,7 +3,6 @@ package alarm
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"fangnetz/internal/model/cluster"
@@ -34,7 +33,11 @@ func (l *lister) quorum() {
 	local := l.Member(l.Local)
 	if !l.Quorate {
 		why := cmp.Or(l.Waiting, local.Problem)
-		if a := l.add(NoQuorum, local.Name, "this node has no quorum: "+why); why != "" {
+		outcome := "this node has no quorum"
+		if l.KeptUntil != 0 {
+			outcome += "; its services are stopped hard at " + cluster.Clock(l.KeptUntil) + " unless quorum returns"
+		}
+		if a := l.add(NoQuorum, local.Name, outcome+": "+why); why != "" {
 			a.Action = "No service starts on this node until it has quorum."
 		}
 	}
@@ -59,39 +62,12 @@ func (l *lister) nodes() {
 		case m.Online && m.Problem != "":
 			a = l.addNode(NodeUnusable, m.Name, m.Name+" cannot run services: "+m.Problem)
 		case m.Online && !m.Manager:
-			a = l.addNode(NodeNotMember, m.Name, "the cmand of "+m.Name+" is not a member")
+			a = l.addNode(NodeNotMember, m.Name, m.Name+" takes no services, because its cmand is not a member")
 		}
 		if a != nil {
 			joining := l.Manager.MemberRefusal == cluster.NoQuorum // this node does not know the members yet
 			a.Explained = !l.Quorate || m.Online && joining && !m.Local
 			a.plannedIf(l.awayByPlan(m.ID))
-		}
-	}
-}
-
-func (l *lister) fencing(f cluster.Fencing) {
-	name := l.nodeName(f.Node)
-	var blocked []string
-	for _, s := range l.Services {
-		if l.waitsForFencing(s) && s.LastOwner == f.Node {
-			blocked = append(blocked, s.Name)
-		}
-	}
-	effect := ""
-	if len(blocked) > 0 {
-		effect = ", so " + cluster.Abbreviate(blocked) + " cannot fail over"
-	}
-	a := l.addNode(NodeOffline, name, name+" awaits fencing"+effect+": "+f.Waiting)
-	a.Explained, a.Action = f.Attempts > 0, "Its services may still be running. They restart by themselves once it is fenced."
-	if l.Manager.Maintenance == cluster.InMaintenance {
-		a.Action = "It will be fenced if it is still missing when maintenance mode ends."
-	}
-	if len(blocked) > 0 || f.Waiting != "" && slices.ContainsFunc(l.Services, outOfService) {
-		a.Severity = Critical
-	}
-	if f.Attempts > 0 {
-		if a = l.addNode(FencingFailed, name, name+" cannot be fenced"+effect+": "+f.Cause()); f.Waiting != "" {
-			a.Text += "; " + f.Waiting
 		}
 	}
 }
@@ -106,7 +82,7 @@ func (l *lister) modes() {
 		}
 	}
 	if l.Manager.Locked {
-		l.add(Locked, l.Cluster.Name, "the cluster is locked")
+		l.add(Locked, l.Cluster.Name, "the cluster is locked, so no service starts or fails over")
 	}
 }
 

@@ -38,7 +38,7 @@ func (l *lister) protection(report cluster.Protection) {
 		a.plannedIf(drained || rolling(l.Status) || r.Kind == cluster.RiskSuspended)
 	}
 	for _, name := range report.RunningDisabled {
-		l.addService(GuestDisabled, name, "disabled, but last seen running; enable or disable: "+name)
+		l.addService(GuestDisabled, name, name+" would not fail over: it is disabled, but was last seen running")
 	}
 }
 
@@ -60,7 +60,7 @@ func (l *lister) explains(r cluster.Risk) bool {
 
 func (l *lister) capacity() {
 	if names := l.RunningUnmanaged(); len(names) > 0 {
-		l.add(GuestUnmanaged, l.Cluster.Name, "running, but not in cluster.conf: "+cluster.Abbreviate(names)).Affects = names
+		l.add(GuestUnmanaged, l.Cluster.Name, cluster.Abbreviate(names)+" would not fail over: running, but not in cluster.conf").Affects = names
 	}
 	for _, v := range l.Violations {
 		a := l.add(AntiAffinity, v.Group, "the "+v.Describe(l.nodeName(v.Node)))

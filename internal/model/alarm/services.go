@@ -62,17 +62,26 @@ func (l *lister) services() {
 	}
 	for _, m := range l.Members {
 		if names := behind[m.ID]; len(names) > 0 {
-			l.addNode(RecordBehind, m.Name, m.Name+" lacks the current record of "+cluster.Abbreviate(names)).Explained = !usable(m)
+			a := l.addNode(RecordBehind, m.Name, m.Name+" lacks the current record of "+cluster.Abbreviate(names))
+			a.Affects, a.Explained = names, !usable(m)
 		}
 	}
 }
 
 func (l *lister) incident(s cluster.Service) {
-	a := l.addService(OfIncident(s.Incident.Kind), s.Name, s.Incident.Describe(s.Name))
+	text := s.Incident.Describe(s.Name)
+	if f := s.FaultFencing; f != nil && f.At != 0 {
+		text = l.nodeName(f.Node) + " is reset at about " + cluster.Clock(f.At) + ", because " + text
+	} else if f != nil {
+		text = l.nodeName(f.Node) + " is about to be reset, because " + text
+	}
+	a := l.addService(OfIncident(s.Incident.Kind), s.Name, text)
 	a.Explained = l.waitsForFencing(s) || !l.Quorate && a.Code == ServiceBlocked || len(s.DuplicateOn) > 1
 	switch {
 	case a.Code == ServiceFailed:
 		a.Action = "It may still be running on " + l.nodeName(s.LastOwner) + ". Stop its remaining resources there. Then disable the service, and enable it again."
+	case a.Code == ServiceDown && l.Manager.Locked: // clusvcadm -e is refused
+		a.Action, a.Command = "No service starts until you unlock the cluster.", kindOf(Locked).Command
 	case s.AwaitsCapacity:
 		a.Action, a.Command = "Stop or move another service, or add a node.", ""
 	case s.Suspended:

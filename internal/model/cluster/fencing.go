@@ -22,3 +22,13 @@ type Attempt struct {
 	At     int64  `json:"at,omitempty"`    // end time, in Unix milliseconds
 	Error  string `json:"error,omitempty"` // the agent's last output with secrets redacted; empty on success
 }
+
+// AckAdvice offers fence_ack_manual, and names its risk.
+func AckAdvice(node string) string {
+	return "if the node is off, fence_ack_manual " + node + " ends the wait; if it is not, that runs its guests twice"
+}
+
+// FenceAdvice offers fence_node, and names its cost.
+func FenceAdvice(node string) string {
+	return "fence_node " + node + " ends the wait, but switches its guests off hard"
+}

@@ -24,6 +24,17 @@ type Entry struct {
 	Fence *FenceReport `json:"fence,omitempty" since:"16"`
 }
 
+// Redacted returns the entry with `redact` applied to the texts that can hold a program's output.
+func (e Entry) Redacted(redact func(string) string) Entry {
+	e.Reason = redact(e.Reason)
+	if e.Fence != nil {
+		report := *e.Fence
+		report.Cause, report.Error = redact(report.Cause), redact(report.Error)
+		e.Fence = &report
+	}
+	return e
+}
+
 // Candidate rates a node as a target for a service.
 type Candidate struct {
 	Node NodeID `json:"node"`

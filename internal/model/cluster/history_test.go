@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"os"
 	"slices"
 	"strings"
@@ -48,5 +49,13 @@ func TestFencingOfAnOldEntry(t *testing.T) {
 		if got := c.entry.Fencing(); got != c.want {
 			t.Errorf("Fencing(%q) = %+v; want %+v", c.entry.Reason, got, c.want)
 		}
+	}
+}
+
+func TestRedactedCoversTheFacts(t *testing.T) {
+	e := Entry{Reason: "secret", Fence: &FenceReport{Cause: "secret", Error: "secret"}}
+	got, _ := json.Marshal(e.Redacted(strings.NewReplacer("secret", "***").Replace))
+	if strings.Contains(string(got), "secret") || e.Fence.Error != "secret" {
+		t.Errorf("the result is %s, and the original has %+v", got, e.Fence)
 	}
 }

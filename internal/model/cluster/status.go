@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // Status is everything that clustat shows, as one node's cmand sees it. It is the response to GET
@@ -31,6 +32,8 @@ type Status struct {
 	Fencing []Fencing `json:"fencing,omitempty"`
 	// Waiting says why this node has no quorum, and how to end that. It is empty with quorum.
 	Waiting string `json:"waiting,omitempty"`
+	// KeptUntil is when this node ends its services unless quorum returns, in seconds since the epoch, or 0.
+	KeptUntil int64 `json:"kept_until,omitempty"`
 	// OutageProblem says why a configured outage_timeout is not in effect on this node.
 	OutageProblem string `json:"outage_problem,omitempty"`
 	// LinksDown lists the cluster links over which this node cannot reach a node that it reaches otherwise.
@@ -171,6 +174,11 @@ type Service struct {
 	AwaitsCapacity bool `json:"awaits_room,omitempty"`
 	// Retrying is set while the cluster repeats the start of a service that is down.
 	Retrying bool `json:"retrying,omitempty"`
+	// RestartsAt is when the fencing that the service waits for is expected to end, in seconds since the epoch. It is 0 if
+	// that is uncertain, or if the service is Stranded.
+	RestartsAt int64 `json:"restarts_at,omitempty"`
+	// Stranded is set if the service waits for a fencing, and no member could start it afterwards.
+	Stranded bool `json:"stranded,omitempty"`
 	// FaultFencing is set while fault_fencing is about to fence the service's node because of it.
 	FaultFencing *FaultFencing `json:"fault_fencing,omitempty"`
 	// Size is the memory and CPU count of the VM, or the total of all VMs inside the service.
@@ -220,12 +228,31 @@ type Fencing struct {
 	LastError string `json:"last_error,omitempty"`
 	// Waiting says what delays the fencing, until when, and how to end the wait.
 	Waiting string `json:"waiting,omitempty"`
+	// Wait has the facts of Waiting. It is nil if nothing delays the fencing.
+	Wait *FencingWait `json:"wait,omitempty"`
+	// NoDevice is set if the node has no fence method that fence_node could run.
+	NoDevice bool `json:"no_device,omitempty"`
 	// Running is set while the latest inquiry has found the node running. fence_ack_manual is then refused.
 	Running bool `json:"running,omitempty"`
 	// Tried lists the fence agent runs of the latest pass through the node's fence methods, oldest first,
 	// whichever member ran them.
 	Tried []Attempt `json:"tried,omitempty"`
 }
+
+// FencingWait is the delay of a fencing. The times are in seconds since the epoch, and 0 if they are unknown or past.
+type FencingWait struct {
+	Why    string `json:"why"`
+	Remedy string `json:"remedy"`          // how to end the wait, and at what cost
+	Alive  bool   `json:"alive,omitempty"` // the node is known to be running
+	Until  int64  `json:"until,omitempty"` // the latest end of the wait
+	// FencedAt is when the node is fenced if nothing changes. It is 0 unless a watchdog or a responding device can do that.
+	FencedAt int64 `json:"fenced_at,omitempty"`
+	// KeptUntil is when the node ends its services if it is running, but stays cut off.
+	KeptUntil int64 `json:"kept_until,omitempty"`
+}
+
+// Clock formats a time of the status as the time of day.
+func Clock(seconds int64) string { return time.Unix(seconds, 0).Format(time.TimeOnly) }
 
 // AwaitsFencing reports whether a node has yet to be fenced.
 func (st Status) AwaitsFencing(id NodeID) bool {

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"regexp"
 	"slices"
 	"time"
 
@@ -22,7 +21,8 @@ const (
 	slowInquiry   = 30_000 // precedes a round at startup, when the status no longer shows a wait
 )
 
-var shownDeadline = regexp.MustCompile(`waits until about (\S+);`)
+// repairSlack covers the rounding of two times to seconds.
+const repairSlack = 2
 
 // shownWait is a deadline, and the circumstances in which a process has shown it.
 type shownWait struct {
@@ -56,6 +56,7 @@ func (s *Sim) checkDeadlines() {
 		p.shownWaits = map[cluster.NodeID]shownWait{}
 		for _, f := range st.Fencing {
 			s.checkDeadline(p, f, earlier[f.Node])
+			s.checkTimeForRepair(p, f)
 		}
 	}
 }
@@ -65,8 +66,8 @@ func (s *Sim) checkDeadline(p *process, f cluster.Fencing, w shownWait) {
 	if w.circumstances != now {
 		w = shownWait{circumstances: now}
 	}
-	if found := shownDeadline.FindStringSubmatch(f.Waiting); found != nil {
-		if until := s.now + timeUntil(s.time(), found[1]).Milliseconds(); w.until == 0 || until < w.until {
+	if f.Wait != nil && f.Wait.Until != 0 {
+		if until := s.now + time.Unix(f.Wait.Until, 0).Sub(s.time()).Milliseconds(); w.until == 0 || until < w.until {
 			w.until, w.text = until, f.Waiting
 			s.trace(p.h.ID, "log: status of node %d: %s", f.Node, f.Waiting)
 		}
@@ -81,13 +82,17 @@ func (s *Sim) checkDeadline(p *process, f cluster.Fencing, w shownWait) {
 	p.shownWaits[f.Node] = w
 }
 
-// timeUntil returns the time until the nearest moment with a time of day.
-func timeUntil(now time.Time, clock string) time.Duration {
-	t, err := time.ParseInLocation(time.DateTime, now.Format(time.DateOnly)+" "+clock, now.Location())
-	if err != nil {
-		panic(err)
+// checkTimeForRepair fails if a member promises more time for a repair than the node that is cut off has.
+func (s *Sim) checkTimeForRepair(p *process, f cluster.Fencing) {
+	i := slices.IndexFunc(s.hosts, func(h *host) bool { return h.ID == f.Node && h.proc != nil })
+	if i < 0 || f.Wait == nil || f.Wait.KeptUntil == 0 {
+		return
 	}
-	return t.Sub(now) - t.Sub(now).Round(24*time.Hour)
+	var own cluster.Status
+	s.hosts[i].proc.core.ExplainWaits(&own, s.time())
+	if late := f.Wait.KeptUntil - own.KeptUntil; own.KeptUntil != 0 && late > repairSlack {
+		s.fail("repair-time", "node %d shows %d s more for the repair than node %d has", p.h.ID, late, f.Node)
+	}
 }
 
 // hasStalledPeer reports whether a cmand in the ring is stopped or slowed down, or holds its events back for a write to
