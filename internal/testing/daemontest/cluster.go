@@ -40,6 +40,7 @@ type Cluster struct {
 type Node struct {
 	*daemon.Daemon
 	cancel context.CancelFunc
+	cut    func() // drops all later writes
 	ended  chan struct{}
 	Err    error // of Run, once it has ended
 }
@@ -96,6 +97,9 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		}
 		if c.Adjust != nil {
 			c.Adjust(id, &o)
+		}
+		if n.cut, err = cuttable(&o, filepath.Join(c.dir, fmt.Sprint("boot", c.boots))); err != nil {
+			c.t.Fatal(err)
 		}
 		n.Daemon = daemon.New(o, string(text))
 		c.put(id, n)
@@ -166,15 +170,20 @@ func (c *Cluster) Kill(id cluster.NodeID) {
 	if n == nil {
 		return
 	}
+	n.cut()
 	n.cancel()
 	<-n.ended
 	c.Net.Leave(id, cluster.ProcessDied)
 }
 
-// PowerOff ends a node with all that runs on it.
+// PowerOff ends a node with all that runs on it. Its daemon writes nothing more.
 func (c *Cluster) PowerOff(id cluster.NodeID) {
+	n := c.take(id)
+	if n != nil {
+		n.cut()
+	}
 	c.World.PowerOff(id)
-	if n := c.take(id); n != nil {
+	if n != nil {
 		n.cancel()
 	}
 	c.Net.Leave(id, cluster.NodeDown)
