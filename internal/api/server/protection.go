@@ -7,7 +7,8 @@ import (
 )
 
 // inspecting wraps a handler that needs the backend to implement an optional interface T, such as
-// wire.Inspector. If the backend does not, the request is refused as unsupported.
+// wire.Inspector. If the backend does not, the request is refused as unsupported. Add each T to the compile-time
+// checks in package daemon.
 func inspecting[T any](serve func(T, *http.Request) (any, error)) func(wire.Backend, *http.Request) (any, error) {
 	return func(b wire.Backend, r *http.Request) (any, error) {
 		if i, ok := b.(T); ok {

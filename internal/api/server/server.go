@@ -82,6 +82,8 @@ type streamer interface {
 	reply(http.ResponseWriter, *http.Request)
 }
 
+var _, _ streamer = duplex{}, stream(nil)
+
 func (s *Server) handler(door *connLimiter) http.Handler {
 	mux := http.NewServeMux()
 	for _, q := range routes() {
