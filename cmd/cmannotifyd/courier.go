@@ -21,7 +21,7 @@ const (
 	// claimPatience is how long messages wait while cmand answers no claim. They are then sent without one.
 	claimPatience = time.Minute
 	// sightSpread is how much later than another a member can see an alarm. It is shorter than alarm.IncidentDelay, which
-	// separates two alarms with one key.
+	// separates two messages that raise one alarm.
 	sightSpread = pollInterval + 5*time.Second
 	// drainedDelay is the least delay for the absence of a drained node.
 	drainedDelay = 12 * time.Hour
@@ -52,7 +52,8 @@ func (d *daemon) newCourier(cmand wire.Notifier) *courier {
 		d.log.Warn("cannot read the pending messages; open alarms are sent again", "file", d.outboxFile, "err", err)
 	}
 	for _, a := range c.Open {
-		c.alarms.Resume(alarm.Alarm{Kind: alarm.Kind{Code: a.Code, Severity: a.Severity}, Subject: a.Subject, Text: a.Text, Node: a.Node, Service: a.Service})
+		c.alarms.Resume(alarm.Alarm{Kind: alarm.Kind{Code: a.Code, Severity: a.Severity}, Subject: a.Subject, Text: a.Text, Node: a.Node, Service: a.Service,
+			Affects: a.Affects})
 	}
 	return c
 }
@@ -109,7 +110,7 @@ func (c *courier) save() {
 	c.saveFails = err != nil
 }
 
-// queueAlarms queues the beginnings and ends whose delay has passed, and returns the current facts.
+// queueAlarms queues the changes of alarms whose delay has passed, and returns the current facts.
 func (c *courier) queueAlarms(scripts []script) alarm.Facts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,7 +125,7 @@ func (c *courier) queueAlarms(scripts []script) alarm.Facts {
 		}
 		return change.Wait()
 	}
-	for _, change := range c.alarms.DueAfter(now, delay) {
+	for _, change := range append(c.alarms.DueAfter(now, delay), c.alarms.Grown(now, delay)...) {
 		ev := alarmEvent(change, st)
 		ev.environment["TIME"] = change.Since.Format(timeLayout)
 		for _, s := range scripts {
@@ -136,7 +137,7 @@ func (c *courier) queueAlarms(scripts []script) alarm.Facts {
 	}
 	c.Open = nil
 	for _, a := range c.alarms.Reported() {
-		c.Open = append(c.Open, openAlarm{a.Code, a.Subject, a.Severity, a.Text, a.Node, a.Service})
+		c.Open = append(c.Open, openAlarm{a.Code, a.Subject, a.Severity, a.Text, a.Node, a.Service, a.Affects})
 	}
 	return c.facts
 }

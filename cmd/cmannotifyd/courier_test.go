@@ -31,6 +31,8 @@ type office struct {
 	broken   cluster.NodeIDs // the nodes on which the script fails
 	absent   cluster.NodeIDs // the nodes without cmannotifyd
 	mails    []event
+	// report returns a node's protection report. It may be nil.
+	report func(cluster.NodeID) *cluster.Protection
 }
 
 func inOffice(t *testing.T, test func(o *office)) {
@@ -79,7 +81,11 @@ func (o *office) expect(d time.Duration, want ...string) {
 			c := o.courier(id)
 			st, _ := o.Node(id).Status(o.t.Context())
 			c.cmand = o.Node(id)
-			c.observe(alarm.Facts{Status: st}, time.Now())
+			facts := alarm.Facts{Status: st}
+			if o.report != nil {
+				facts.Report = o.report(id)
+			}
+			c.observe(facts, time.Now())
 			c.round(o.t.Context())
 		}
 	}

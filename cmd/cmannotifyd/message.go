@@ -35,6 +35,8 @@ func alarmEvent(c alarm.Change, st cluster.Status) event {
 	ev := event{kind: "alarm", text: c.Text, quorum: quorumOf(st), environment: alarmVariables(c)}
 	if c.Ended {
 		ev.text = "resolved - " + c.Text
+	} else if len(c.Further) > 0 {
+		ev.text = "now also " + cluster.Abbreviate(c.Further) + " - " + c.Text
 	}
 	ev.environment["STATE"], ev.environment["NODE"], ev.environment["SERVICE"] = ev.environment["ALARM"], c.Node, c.Service
 	return ev

@@ -34,6 +34,8 @@ type openAlarm struct {
 	Text     string         `json:"text"`
 	Node     string         `json:"node,omitempty"`
 	Service  string         `json:"service,omitempty"`
+	// Affects has the guests that the messages have named. It is nil in a file of release 0.8.
+	Affects []string `json:"affects,omitzero"`
 }
 
 // letter is the message about an alarm, for one script.
@@ -41,7 +43,7 @@ type letter struct {
 	Script string `json:"script"` // relative to alert.d
 	Alarm  string `json:"alarm"`  // alarm.Alarm.Key
 	Local  bool   `json:"local"`  // only this node can send it
-	// Since is when the alarm began or ended, and Due is when its delay had passed.
+	// Since is when the alarm began, grew or ended, and Due is when its delay had passed.
 	Since     time.Time         `json:"since"`
 	Due       time.Time         `json:"due"`
 	Text      string            `json:"text"`
