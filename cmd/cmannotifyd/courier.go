@@ -146,7 +146,7 @@ func (c *courier) queueAlarms(scripts []script) alarm.Facts {
 func (l *letter) toldWith(stops []hardstop.Stop) bool {
 	return l.Variables["ALARM"] == "raised" && slices.ContainsFunc(stops, func(s hardstop.Stop) bool {
 		duringDelay := s.FencedAt >= l.Since.Add(-sightSpread).UnixMilli() && s.FencedAt <= l.Due.UnixMilli()
-		return l.Alarm == alarm.Key(alarm.NodeOffline, s.NodeName) && duringDelay && !s.Requested
+		return l.Alarm == alarm.Key(alarm.NodeOffline, s.NodeName) && duringDelay && s.NeedsMessage()
 	})
 }
 
@@ -196,7 +196,7 @@ func (c *courier) divide(s script, stops []hardstop.Stop) (untold, told []hardst
 	for _, stop := range stops {
 		sentHere := func(d wire.Delivery) bool { return d.Script == s.name && slices.ContainsFunc(d.Stops, stop.SameRun) }
 		switch {
-		case stop.Requested:
+		case !stop.NeedsMessage():
 		case slices.Contains(stop.Told, s.name) || slices.ContainsFunc(c.Unconfirmed, sentHere):
 			told = append(told, stop)
 		default:

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	cmand "fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/daemontest"
 )
@@ -35,6 +37,22 @@ type office struct {
 	report func(cluster.NodeID) *cluster.Protection
 }
 
+// powerSwitch is the fence device as fence_node uses it.
+type powerSwitch struct {
+	cmand.FenceRunner
+	*daemontest.Cluster
+}
+
+func (p powerSwitch) Method(_ context.Context, _ *conf.Config, id cluster.NodeID, _ int, _ time.Duration) ([]cluster.Attempt, error) {
+	p.World.Break(id, true) // the cluster's own fencing must not be faster
+	p.PowerOff(id)
+	return []cluster.Attempt{{Device: "bmc"}}, nil
+}
+
+func (p powerSwitch) Status(_ context.Context, _ *conf.Config, id cluster.NodeID, _ int) ([]cluster.DeviceState, error) {
+	return []cluster.DeviceState{{Attempt: cluster.Attempt{Device: "bmc"}, On: p.Node(id) != nil}}, nil
+}
+
 func inOffice(t *testing.T, test func(o *office)) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &office{Cluster: daemontest.New(t, 2), t: t, dir: t.TempDir(), couriers: map[cluster.NodeID]*courier{}}
@@ -45,6 +63,7 @@ func inOffice(t *testing.T, test func(o *office)) {
 			nodes += fmt.Sprintf(`<clusternode name="node%d" nodeid="%[1]d"><fence><method name="m"><device name="bmc" port="%[1]d"/></method></fence></clusternode>`, i+1)
 			o.World.Define(vm, 1)
 		}
+		o.Adjust = func(_ cluster.NodeID, options *cmand.Options) { options.FenceRunner = powerSwitch{Cluster: o.Cluster} }
 		o.Write(fmt.Sprintf(threeNodes, nodes), 1, 2, 3)
 		o.Start(1, 2, 3)
 		o.expect(30 * time.Second)
@@ -108,6 +127,49 @@ func TestHostFailureIsOneMail(t *testing.T) {
 		clear(o.couriers)
 		o.Start(id)
 		o.expect(2*time.Minute, fmt.Sprintf("resolved - node%d is offline", id))
+	})
+}
+
+// fence requests the fencing of a node from the next one.
+func (o *office) fence(id cluster.NodeID, requester wire.FenceRequester) {
+	o.t.Helper()
+	q := wire.FenceRequest{Node: "node" + id.String(), Action: wire.FenceOff, Requester: requester}
+	if answer, err := o.Node(id%3+1).Fence(o.t.Context(), q); err != nil || !answer.Reported {
+		o.t.Fatalf("Fence(%+v) = %+v, %v; want a success that the cluster accepts", q, answer, err)
+	}
+}
+
+func TestRequestedFencingIsOneMail(t *testing.T) {
+	for requester, named := range map[wire.FenceRequester]string{"": "unknown@node", wire.FencePeerHandler: "DRBD's fence-peer handler as unknown@node"} {
+		inOffice(t, func(o *office) {
+			id := o.owner("a")
+			o.fence(id, requester)
+			o.expect(4*time.Minute, fmt.Sprintf("vm:a was switched off hard\nnode%d was fenced at\non the request of %s\nRestarted on\nis still offline", id, named))
+			past, _ := o.Node(id%3+1).History(t.Context(), "")
+			if !slices.ContainsFunc(past, func(e cluster.Entry) bool {
+				return strings.HasPrefix(e.By, named) && e.Fencing().Kind == cluster.FencedOnRequest
+			}) {
+				t.Errorf("the history is %+v; want an external fencing by %s", past, named)
+			}
+			o.Start(id)
+			o.expect(2*time.Minute, "resolved - ")
+
+			o.fence(id, requester) // it has no guest now
+			o.expect(time.Minute)
+			o.Start(id)
+			o.expect(2 * time.Minute)
+		})
+	}
+}
+
+func TestFenceNodeAfterAFailureIsMailed(t *testing.T) {
+	inOffice(t, func(o *office) {
+		id := o.owner("a")
+		o.World.Break(id, true)
+		o.PowerOff(id)
+		o.expect(90*time.Second, "vm:a")
+		o.fence(id, "")
+		o.expect(25*time.Second, "vm:a was switched off hard\non the request of\nIt had been unreachable since")
 	})
 }
 

@@ -20,6 +20,9 @@ func serveFence(b wire.Backend, r *http.Request, q wire.FenceRequest) (any, erro
 	if q.Method < 0 {
 		return nil, &wire.Refusal{Code: wire.BadRequest, Message: "fence methods are numbered from 1"}
 	}
+	if q.Requester != "" && q.Requester != wire.FencePeerHandler {
+		return nil, &wire.Refusal{Code: wire.BadRequest, Message: "unknown requester " + string(q.Requester)}
+	}
 	return b.Fence(r.Context(), q)
 }
 

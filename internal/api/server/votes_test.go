@@ -61,7 +61,7 @@ func TestVotesAndFencingReachTheBackend(t *testing.T) {
 		t.Errorf("the backend was asked for %q", a.got)
 	}
 	got, err := c.Fence(ctx, wire.FenceRequest{Node: "n", Action: wire.FenceStatus, Method: 2, Unreported: true})
-	if diff := cmp.Diff(fenceAnswer, got); diff != "" || err != nil || a.got[5] != "fence {n status 2 true}" {
+	if diff := cmp.Diff(fenceAnswer, got); diff != "" || err != nil || a.got[5] != "fence {n status 2 true }" {
 		t.Errorf("Fence: %v, %q, differs:\n%s", err, a.got, diff)
 	}
 	checked, err := c.CheckFenceDevices(ctx, wire.FenceDeviceCheck{All: true})
@@ -72,7 +72,8 @@ func TestVotesAndFencingReachTheBackend(t *testing.T) {
 	if err != nil || len(examined.Nodes) != 1 || examined.Nodes[0].Facts["a"]["b"] != "c" || a.got[7] != "examine" {
 		t.Errorf("Examine = %+v, %v; %q", examined, err, a.got)
 	}
-	for _, q := range []wire.FenceRequest{{Node: "n"}, {Node: "n", Action: "reboot"}, {Node: "n", Action: wire.FenceStatus, Method: -1}} {
+	for _, q := range []wire.FenceRequest{{Node: "n"}, {Node: "n", Action: "reboot"}, {Node: "n", Action: wire.FenceStatus, Method: -1},
+		{Node: "n", Action: wire.FenceOff, Requester: "someone"}} {
 		if _, err := c.Fence(ctx, q); !errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) {
 			t.Errorf("Fence(%+v) = %v; want a bad request", q, err)
 		}

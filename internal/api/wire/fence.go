@@ -29,7 +29,15 @@ type FenceRequest struct {
 	Action     FenceAction `json:"action"`
 	Method     int         `json:"method,omitempty"` // method for FenceStatus, numbered from 1; 0 means all
 	Unreported bool        `json:"untold,omitempty"` // do not report a success to the cluster
+	// Requester names the program that has decided on the fencing. It is empty for an administrator.
+	Requester FenceRequester `json:"requester,omitempty"`
 }
+
+// FenceRequester is a program that requests fencing by itself.
+type FenceRequester string
+
+// FencePeerHandler is DRBD's fence-peer handler.
+const FencePeerHandler FenceRequester = "fence-peer"
 
 // FenceResult is the outcome of a FenceRequest.
 type FenceResult string

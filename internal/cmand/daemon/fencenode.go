@@ -69,6 +69,9 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	}
 	r := fenceRun{verifiedRunner{f.runner, f.link, f.witness}, c, node, f.self}
 	by := server.Caller(ctx)
+	if q.Requester == wire.FencePeerHandler {
+		by = "DRBD's fence-peer handler as " + cmp.Or(by, "unknown")
+	}
 	f.log.Warn("fence_node", "action", q.Action, "node", node.Name, "by", by)
 	var a wire.FenceAnswer
 	method := 0

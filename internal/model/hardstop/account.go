@@ -14,6 +14,9 @@ import (
 // together is the longest time between two stops that one event has caused. It allows for the error of Cause.At.
 const together = 2 * time.Minute
 
+// agentTime outlasts a usual run of a fence agent. A node that was lost earlier had failed before the request.
+const agentTime = time.Minute
+
 // Event is the stops that have one cause, such as the fencing of a node or a power failure.
 type Event struct {
 	Cause
@@ -81,7 +84,10 @@ func (e Event) Text(style Style) string {
 	switch e.Kind {
 	case Fenced:
 		fenced := strings.TrimSpace("was fenced at " + style.Clock(time.UnixMilli(e.FencedAt)) + " " + e.Means)
-		if e.Requested {
+		switch {
+		case e.Requested && e.FencedAt-e.At > agentTime.Milliseconds():
+			return fmt.Sprintf("%s %s. It had been unreachable since %s.", nodes, fenced, at)
+		case e.Requested:
 			return nodes + " " + fenced + "."
 		}
 		return strings.TrimSuffix(fmt.Sprintf("%s failed at %s, and %s: %s", nodes, at, fenced, e.Reason), ": ") + "."

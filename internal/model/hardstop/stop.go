@@ -55,13 +55,17 @@ type Cause struct {
 	// At is the time of the failure. For HostDown, it is the last time at which the host is known to have been up.
 	At        int64  `json:"at"`
 	Reason    string `json:"reason,omitempty"`
-	Requested bool   `json:"requested,omitempty"` // an administrator has asked for it
+	Requested bool   `json:"requested,omitempty"` // an administrator or a program outside cmand has asked for it
 	FencedAt  int64  `json:"fenced_at,omitempty"`
 	Means     string `json:"means,omitempty"` // of the fencing, such as "by its watchdog"
 }
 
 // OfHost reports whether the node has failed, and not only a guest.
 func (c Cause) OfHost() bool { return c.Kind == Fenced || c.Kind == HostDown }
+
+// NeedsMessage reports whether the administrator is told of the stop. Whoever forces a guest off knows which one has
+// ended, but whoever requests a fencing may not.
+func (s Stop) NeedsMessage() bool { return !s.Requested || s.Kind == Fenced && s.Service != "" }
 
 // IsRecent reports whether the stop is younger than Recent.
 func (s Stop) IsRecent(now time.Time) bool { return now.Sub(time.UnixMilli(s.Noticed)) < Recent }
