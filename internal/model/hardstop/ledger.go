@@ -13,6 +13,10 @@ import (
 // maxStops limits a Ledger. It keeps old stops, because a host can return after weeks and report them again.
 const maxStops = 4000
 
+// maxAlike limits the stops of one service and kind, so that a guest that keeps crashing displaces nothing else. It
+// exceeds the number of crashes that cmannotifyd collects for one message.
+const maxAlike = 100
+
 // Ledger is what one member knows about the runs of all services. Its zero value is empty.
 type Ledger struct {
 	Runs  map[string]*Run `json:"runs"`  // by service
@@ -173,8 +177,28 @@ func (l *Ledger) Add(s Stop) (merged Stop, isNew bool) {
 	})
 	isNew = len(l.Stops) == count
 	l.noteRestart(&merged)
-	l.Stops = append(l.Stops[max(0, len(l.Stops)+1-maxStops):], merged)
+	l.Stops = append(l.Stops, merged)
+	l.limitAlike(merged)
+	l.Stops = l.Stops[max(0, len(l.Stops)-maxStops):]
 	return merged, isNew
+}
+
+// limitAlike keeps the newest maxAlike stops that are like s. It orders them by run, so all members keep the same ones.
+func (l *Ledger) limitAlike(s Stop) {
+	alike := func(o Stop) bool {
+		sameSubject := o.Service == s.Service && (s.Service != "" || o.Node == s.Node)
+		return sameSubject && o.Kind == s.Kind
+	}
+	var runs []int64
+	for _, o := range l.Stops {
+		if alike(o) {
+			runs = append(runs, o.Since)
+		}
+	}
+	if excess := len(runs) - maxAlike; excess > 0 {
+		slices.Sort(runs)
+		l.Stops = slices.DeleteFunc(l.Stops, func(o Stop) bool { return alike(o) && o.Since < runs[excess] })
+	}
 }
 
 // Receive adds another member's report. `reply` is set if that member lacks something that the result has.

@@ -82,3 +82,21 @@ func TestAccountOfAFencing(t *testing.T) {
 		}
 	}
 }
+
+func TestCrashLoopDisplacesOnlyItself(t *testing.T) {
+	others := []Stop{{Service: "vm:b", Node: 1, Cause: Cause{Kind: Died}}, {Service: "vm:a", Node: 2, Cause: Cause{Kind: Fenced}}, {Node: 2, Cause: Cause{Kind: Fenced}}}
+	crash := func(at int64) Stop {
+		return Stop{Service: "vm:a", Node: 1, Since: at, Seen: at, Cause: Cause{Kind: Died}}
+	}
+	l := Ledger{Stops: slices.Clone(others)}
+	for at := range int64(maxStops) {
+		l.Add(crash(at))
+	}
+	l.Receive(crash(0)) // from a member that has been away
+	if len(l.Stops) != len(others)+maxAlike || !reflect.DeepEqual(l.Stops[:len(others)], others) {
+		t.Fatalf("the ledger has %d stops, first %+v; want the others and %d crashes", len(l.Stops), l.Stops[0], maxAlike)
+	}
+	if oldest := slices.MinFunc(l.Stops[len(others):], func(a, b Stop) int { return int(a.Since - b.Since) }); oldest.Since != maxStops-maxAlike {
+		t.Errorf("the oldest crash is number %d; want %d", oldest.Since, maxStops-maxAlike)
+	}
+}
