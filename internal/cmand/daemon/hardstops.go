@@ -165,6 +165,7 @@ func (h *hardStops) noteEntry(e cluster.Entry) {
 	case e.What == "fence" && e.Result == cluster.Success:
 		h.mu.Lock()
 		defer h.mu.Unlock()
+		h.ledger.ForgetMissed(h.self)
 		for _, s := range h.ledger.Fence(e, h.losses[e.To], now()) {
 			h.publish(s)
 			if s.Service != "" && s.At <= h.wentDown { // this host went down too, so the history has nothing about the failure
@@ -218,12 +219,19 @@ func (h *hardStops) viewed(v cluster.View) {
 			}
 		}
 	}
-	joined := slices.ContainsFunc(v.Members, func(id cluster.NodeID) bool { return !h.members.Has(id) })
-	if h.members = v.Members; joined {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.publish(h.recent()...)
+	joined := slices.DeleteFunc(slices.Clone(v.Members), h.members.Has)
+	h.members = v.Members
+	if len(joined) == 0 {
+		return
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, id := range joined {
+		if s, ok := h.ledger.LastFencing(id); ok && !s.IsRecent(time.Now()) { // for hardstop.Ledger.ForgetMissed
+			h.publish(s)
+		}
+	}
+	h.publish(h.recent()...)
 }
 
 // receive merges the stops that a member has multicast, and completes what that member lacks.

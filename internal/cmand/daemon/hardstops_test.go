@@ -265,3 +265,31 @@ func TestStatusCheckFindsAHardStop(t *testing.T) {
 		wantStops(t, c, fmt.Sprint("died on ", owner))
 	})
 }
+
+// A node that has failed does not know that the others have shut their guests down since.
+func TestReturningNodeForgetsTheRunsOfOthers(t *testing.T) {
+	for _, away := range []time.Duration{time.Minute, hardstop.Recent} {
+		bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+			owner := c.Service(1, "vm:a").Owner
+			others := cluster.NodeIDs{1, 2, 3}.Without(owner)
+			c.PowerOff(others[0])
+			c.Pass(time.Minute)
+			running := []*daemontest.Node{c.Node(owner), c.Node(others[1])}
+			for _, n := range running {
+				n.Leave()
+			}
+			for _, n := range running {
+				<-n.Ended()
+			}
+			powerCycle(c, []cluster.NodeID{owner, others[1]})
+			c.Pass(away)
+			c.Start(others...)
+			c.Pass(3 * time.Minute)
+			stops, _ := c.Node(others[0]).HardStops(t.Context())
+			if !slices.ContainsFunc(stops, func(s hardstop.Stop) bool { return s.Node == owner && s.Kind == hardstop.Fenced }) {
+				t.Fatalf("the stops are %+v; want the fencing of the absent node %d", stops, owner)
+			}
+			wantStops(t, c)
+		})
+	}
+}

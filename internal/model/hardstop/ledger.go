@@ -144,6 +144,27 @@ func (l *Ledger) Forget(node cluster.NodeID) {
 	maps.DeleteFunc(l.Runs, func(_ string, r *Run) bool { return r.Node == node })
 }
 
+// ForgetMissed drops the runs on other nodes that member `self` has not seen since it was last fenced. The quorum that
+// has fenced it has seen them later, perhaps to a graceful end, and its members report them.
+func (l *Ledger) ForgetMissed(self cluster.NodeID) {
+	if fencing, ok := l.LastFencing(self); ok {
+		maps.DeleteFunc(l.Runs, func(_ string, r *Run) bool {
+			missed := r.LostAt != 0 && r.LostAt <= fencing.FencedAt
+			return missed && r.Node != self
+		})
+	}
+}
+
+// LastFencing returns the stop that stands for the latest fencing of a node.
+func (l *Ledger) LastFencing(node cluster.NodeID) (last Stop, ok bool) {
+	for _, s := range l.Stops {
+		if ofNode := s.Service == "" && s.Node == node; ofNode && s.FencedAt >= last.FencedAt {
+			last, ok = s, true
+		}
+	}
+	return last, ok
+}
+
 // Clone returns a copy that later changes do not affect.
 func (l *Ledger) Clone() Ledger {
 	c := Ledger{Runs: make(map[string]*Run, len(l.Runs)), Stops: slices.Clone(l.Stops)}
