@@ -115,7 +115,7 @@ func readLedger(path string) (stored storedLedger, alive int64, _ error) {
 
 // noteHostDown adds a history entry for a stop that no member has seen.
 func (h *hardStops) noteHostDown(s hardstop.Stop) {
-	h.history.add(cluster.Entry{Began: now(), Ended: now(), Service: s.Service, What: "destroy", From: s.Node,
+	h.history.add(cluster.Entry{Began: now(), Ended: now(), Service: s.Service, What: cluster.EntryDestroy, From: s.Node,
 		Reason: "switched off hard: " + s.NodeName + " went down without a shutdown shortly after " + time.UnixMilli(s.At).Format(time.DateTime)})
 }
 
@@ -160,11 +160,14 @@ func (h *hardStops) destroyed(vm string, c hardstop.Cause) {
 // of a fenced node.
 func (h *hardStops) noteEntry(e cluster.Entry) {
 	switch {
-	case e.What == "evict":
+	case e.What == cluster.EntryEvict:
 		h.losses[e.To] = hardstop.Loss{Eviction: e.Reason}
-	case e.What == "fence" && e.Result == cluster.Success:
+	case e.What == cluster.EntryFence && e.Result == cluster.Success:
 		h.mu.Lock()
 		defer h.mu.Unlock()
+		report := e.Fencing()
+		report.Cause = h.config.Secrets.Redact(report.Cause)
+		e.Fence = &report
 		h.ledger.ForgetMissed(h.self)
 		for _, s := range h.ledger.Fence(e, h.losses[e.To], now()) {
 			h.publish(s)

@@ -3,8 +3,6 @@ package hardstop
 import (
 	"cmp"
 	"fmt"
-	"regexp"
-	"strings"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -37,25 +35,21 @@ func (l *Ledger) Fence(e cluster.Entry, loss Loss, now int64) (stops []Stop) {
 	return append(stops, s)
 }
 
-var fenceDevice = regexp.MustCompile(`^(?:(.*); )?(?:method "[^"]*", )?device "([^"]*)"(?:, agent (\S+))?$`)
-
 func fenceCause(e cluster.Entry) Cause {
-	c := Cause{Kind: Fenced, At: e.Began, FencedAt: e.Ended, Reason: e.Reason}
-	device := fenceDevice.FindStringSubmatch(e.Reason)
-	if device != nil {
-		c.Reason = device[1]
-	}
+	report := e.Fencing()
+	c := Cause{Kind: Fenced, At: e.Began, FencedAt: e.Ended, Reason: report.Cause}
 	switch {
-	case e.Fencing().Kind == cluster.FencedByOverride:
+	case report.Kind == cluster.FencedByOverride:
 		c.Means = "by the acknowledgement of " + e.By
-		c.Reason = strings.TrimPrefix(strings.TrimPrefix(e.Reason, "overridden"), ": ")
-	case e.By != "":
+	case report.Kind == cluster.FencedOnRequest:
 		c.Means, c.Reason, c.Requested = "on the request of "+e.By, "", true
-	case device == nil:
-	case device[3] == "fence_watchdog":
+	case report.Device == "":
+	case report.Agent == "fence_watchdog":
 		c.Means = "by its watchdog"
+	case report.Agent == "":
+		c.Means = "through " + report.Device
 	default:
-		c.Means = strings.TrimSuffix(fmt.Sprintf("through %s (%s)", device[2], device[3]), " ()")
+		c.Means = fmt.Sprintf("through %s (%s)", report.Device, report.Agent)
 	}
 	return c
 }

@@ -61,16 +61,22 @@ func TestFrozenGuestIsNotRestarted(t *testing.T) {
 func TestAccountOfAFencing(t *testing.T) {
 	style := Style{Clock: func(t time.Time) string { return t.UTC().Format("05") }, Node: cluster.NodeID.String,
 		List: func(names []string) string { return strings.Join(names, ", ") }}
-	for _, c := range []struct{ by, reason, eviction, want string }{
-		{"", `lost; method "m", device "bmc", agent fence_x`, "", "n1 failed at 01, and was fenced at 09 through bmc (fence_x): lost."},
-		{"", `lost; method "m", device "w", agent fence_watchdog`, "a fault", "n1 failed at 01, and was fenced at 09 by its watchdog: a fault."},
-		{"", "it has no storage", "", "n1 failed at 01, and was fenced at 09: it has no storage."},
-		{"root@n2", "overridden: lost", "", "n1 failed at 01, and was fenced at 09 by the acknowledgement of root@n2: lost."},
-		{"root@n2 (fence_node)", "lost", "", "n1 was fenced at 09 on the request of root@n2 (fence_node)."},
+	type report = cluster.FenceReport
+	const agent = cluster.FencedByAgent
+	for _, c := range []struct {
+		by             string
+		report         report
+		eviction, want string
+	}{
+		{"", report{Kind: agent, Cause: "lost", Device: "bmc", Agent: "fence_x"}, "", "n1 failed at 01, and was fenced at 09 through bmc (fence_x): lost."},
+		{"", report{Kind: agent, Cause: "lost", Device: "w", Agent: "fence_watchdog"}, "a fault", "n1 failed at 01, and was fenced at 09 by its watchdog: a fault."},
+		{"", report{Kind: agent, Cause: "it has no storage"}, "", "n1 failed at 01, and was fenced at 09: it has no storage."},
+		{"root@n2", report{Kind: cluster.FencedByOverride, Cause: "lost"}, "", "n1 failed at 01, and was fenced at 09 by the acknowledgement of root@n2: lost."},
+		{"root@n2 (fence_node)", report{Kind: cluster.FencedOnRequest, Cause: "lost"}, "", "n1 was fenced at 09 on the request of root@n2 (fence_node)."},
 	} {
 		var l Ledger
 		l.Follow(slices.Values([]Placement{{Service: "vm:a", On: 1}, {Service: "vm:b", On: 1}, {Service: "vm:c", On: 2}}), 500, 500)
-		l.Fence(cluster.Entry{Began: 1000, Ended: 9000, By: c.by, To: 1, NodeName: "n1", Reason: c.reason}, Loss{Eviction: c.eviction}, 9000)
+		l.Fence(cluster.Entry{Began: 1000, Ended: 9000, By: c.by, To: 1, NodeName: "n1", Reason: "any wording", Fence: &c.report}, Loss{Eviction: c.eviction}, 9000)
 		l.Follow(slices.Values([]Placement{{Service: "vm:a", On: 2}}), 12_000, 12_000)
 		events := Events(l.Stops)
 		if len(events) != 1 {
