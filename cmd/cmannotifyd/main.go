@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/alert"
 	"fangnetz/internal/sys/getopt"
 )
 
@@ -45,7 +46,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 }
 
 func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	d := &daemon{client: wire.New(""), dirs: scriptDirs{"/etc/cluster/cman-notify.d", "/etc/cluster/alert.d"},
+	d := &daemon{client: wire.New(""), dirs: scriptDirs{"/etc/cluster/cman-notify.d", alert.Dir},
 		outboxFile: "/var/lib/cmand/messages.json", log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
 	test := false
 	for opt, err := range getopt.Parse(args[1:], letters, "test") {

@@ -1,45 +1,19 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"fangnetz/internal/host/alert"
 	"fangnetz/internal/sys/proc"
 )
-
-// leftovers lists the suffixes of files that editors and package managers leave next to scripts
-// (docs/dev/rhcs/fencing-quorum.md, "Start script variables, notifications, small tools").
-var leftovers = []string{"~", ",", ".cfsaved", ".rpmsave", ".rpmorig", ".rpmnew", ".swp", ",v", ".dpkg-old", ".dpkg-dist", ".dpkg-new"}
-
-// scripts returns the executable files in dir, sorted bytewise by name. It skips names with a suffix in
-// `leftovers`. A missing directory has no scripts.
-func scripts(dir string) ([]string, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	var all []string
-	for _, e := range entries { // ReadDir sorts by name
-		path := filepath.Join(dir, e.Name())
-		info, statErr := os.Stat(path) // Stat follows symlinks, so a link to a script counts
-		if statErr != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 ||
-			slices.ContainsFunc(leftovers, func(end string) bool { return strings.HasSuffix(e.Name(), end) }) {
-			continue
-		}
-		all = append(all, path)
-	}
-	return all, err
-}
 
 // notify runs the scripts for one event, one at a time. It only logs their failures.
 func (d *daemon) notify(ctx context.Context, ev event) {
@@ -77,13 +51,13 @@ func (d *daemon) variables(ev event) []string {
 }
 
 func (d *daemon) all(ctx context.Context, dir string, environment []string) {
-	paths, err := scripts(dir)
+	paths, err := alert.Scripts(dir)
 	if err != nil {
 		d.log.Error("cannot read the script directory", "err", err)
 	}
 	getsMessages := slices.ContainsFunc(messageDirs, func(sub string) bool { return dir == filepath.Join(d.dirs.alert, sub) })
 	for _, path := range paths {
-		if getsMessages && takesMessages(path) {
+		if getsMessages && alert.TakesMessages(path) {
 			continue
 		}
 		if err := d.start(ctx, path, environment, true); err != nil {
@@ -116,9 +90,9 @@ var messageDirs = []string{"", "alarm", "hardstop"}
 // recipients lists the scripts for messages.
 func (d *daemon) recipients() (all []script) {
 	for _, dir := range messageDirs {
-		paths, _ := scripts(filepath.Join(d.dirs.alert, dir)) // daemon.all logs the error
+		paths, _ := alert.Scripts(filepath.Join(d.dirs.alert, dir)) // daemon.all logs the error
 		for _, path := range paths {
-			all = append(all, script{filepath.Join(dir, filepath.Base(path)), takesMessages(path)})
+			all = append(all, script{filepath.Join(dir, filepath.Base(path)), alert.TakesMessages(path)})
 		}
 	}
 	return all
@@ -126,17 +100,6 @@ func (d *daemon) recipients() (all []script) {
 
 func (d *daemon) runScript(ctx context.Context, s script, ev event) error {
 	return d.start(ctx, filepath.Join(d.dirs.alert, s.name), d.variables(ev), !s.takesMessages)
-}
-
-// takesMessages reports whether a script asks for messages in place of events, by a line near its beginning.
-func takesMessages(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, 4096)) // a script that cannot be read fails when it runs
-	return bytes.Contains(head, []byte("\n# cmannotifyd: messages\n"))
 }
 
 // execute runs one script. If it is still running after d.limit, it is killed together with its child

@@ -8,12 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"fangnetz/internal/host/alert"
 )
 
 // sendTest implements --test. It returns the exit status.
 func (d *daemon) sendTest(ctx context.Context, stdout, stderr io.Writer) (status int) {
-	general, err1 := scripts(d.dirs.alert)
-	special, err2 := scripts(filepath.Join(d.dirs.alert, "alarm"))
+	general, err1 := alert.Scripts(d.dirs.alert)
+	special, err2 := alert.Scripts(filepath.Join(d.dirs.alert, "alarm"))
 	host, err3 := os.Hostname()
 	paths, err := slices.Concat(general, special), errors.Join(err1, err2, err3)
 	if err == nil && len(paths) == 0 {
