@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/alert"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/hardstop"
@@ -48,7 +49,7 @@ func newMailbox(t *testing.T) *mailbox {
 	write(t, dir+"/bin/mail", "#!/bin/sh\n[ -z \"$NO_RELAY\" ] && { echo \"Subject: $2\"; cat; } >>"+dir+"/mail\n", 0o755)
 	t.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH"))
 	d := &daemon{dirs: scriptDirs{dir + "/none", dir + "/alert"}, log: slog.New(slog.DiscardHandler), limit: time.Minute, output: os.Stderr,
-		outboxFile: dir + "/outbox"}
+		outboxFile: dir + "/outbox", results: alert.Results{StateDir: dir}, procDir: dir + "/proc"}
 	m := &mailbox{t: t, d: d, dir: dir, now: time.Now()}
 	m.restart()
 	return m

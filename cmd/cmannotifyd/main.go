@@ -25,6 +25,8 @@ var version = "unknown" // set by the linker
 
 const letters = "dfhV"
 
+const stateDir = "/var/lib/cmand"
+
 const usage = `Usage:
 
 cmannotifyd [options]
@@ -47,7 +49,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	d := &daemon{client: wire.New(""), dirs: scriptDirs{"/etc/cluster/cman-notify.d", alert.Dir},
-		outboxFile: "/var/lib/cmand/messages.json", log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
+		outboxFile: stateDir + "/messages.json", results: alert.Results{StateDir: stateDir}, procDir: "/proc",
+		log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
 	test := false
 	for opt, err := range getopt.Parse(args[1:], letters, "test") {
 		switch {
@@ -93,5 +96,7 @@ type daemon struct {
 	pause  time.Duration // delay before reconnecting to cmand
 
 	outboxFile string
+	results    alert.Results
+	procDir    string     // the mount point of proc(5)
 	running    sync.Mutex // held while a script runs that takes events
 }

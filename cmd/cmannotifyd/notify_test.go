@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/alert"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
@@ -79,7 +80,7 @@ func TestScriptsAreRun(t *testing.T) {
 	write(t, dir+"/alert/fencing/note", "#!/bin/sh\necho \"fencing alone: $ALERT_STATE $ALERT_JSON\" >>"+output+"\n", 0o755)
 	write(t, dir+"/alert/all", "#!/bin/sh\necho \"$ALERT: $ALERT_TEXT\" >>"+output+"\n", 0o755)
 	var log bytes.Buffer
-	d := &daemon{client: wire.New(""), dirs: scriptDirs{dir + "/cman", dir + "/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)),
+	d := &daemon{client: wire.New(""), results: alert.Results{StateDir: dir}, dirs: scriptDirs{dir + "/cman", dir + "/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)),
 		outboxFile: dir + "/outbox", limit: 3 * time.Second, pause: time.Millisecond}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan bool)
@@ -175,7 +176,7 @@ func TestWebhook(t *testing.T) {
 	defer server.Close()
 	t.Setenv("ALERT_URL", server.URL)
 	var log bytes.Buffer
-	d := &daemon{dirs: scriptDirs{dir + "/none", "../../contrib/alert"}, log: slog.New(slog.NewTextHandler(&log, nil)), limit: time.Minute}
+	d := &daemon{dirs: scriptDirs{dir + "/none", "../../contrib/alert"}, results: alert.Results{StateDir: dir}, log: slog.New(slog.NewTextHandler(&log, nil)), limit: time.Minute}
 	before := cluster.Status{Local: 1, Members: []cluster.Member{{ID: 1, Manager: true}, {Name: "node2", ID: 2}}, Fencing: []cluster.Fencing{{Node: 2}}}
 	now := before
 	now.Fencing = []cluster.Fencing{{Node: 2, Attempts: 1, LastError: `no "route"`}}

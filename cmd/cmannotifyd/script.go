@@ -102,9 +102,21 @@ func (d *daemon) runScript(ctx context.Context, s script, ev event) error {
 	return d.start(ctx, filepath.Join(d.dirs.alert, s.name), d.variables(ev), !s.takesMessages)
 }
 
-// execute runs one script. If it is still running after d.limit, it is killed together with its child
-// processes.
+// execute runs one script, and records the result for the doctor.
 func (d *daemon) execute(ctx context.Context, path string, environment []string) error {
+	err := d.runLimited(ctx, path, environment)
+	// Only the scripts that --test runs are recorded, so that the administrator can always clear a failure.
+	if slices.Contains(d.testedDirs(), filepath.Dir(path)) && ctx.Err() == nil {
+		if err := d.results.Record(strings.TrimPrefix(path, d.dirs.alert+"/"), err); err != nil {
+			d.log.Warn("cannot record the result of a script for cmand doctor", "script", path, "err", err)
+		}
+	}
+	return err
+}
+
+// runLimited runs one script. If it is still running after d.limit, it is killed together with its child
+// processes.
+func (d *daemon) runLimited(ctx context.Context, path string, environment []string) error {
 	ctx, cancel := context.WithTimeout(ctx, d.limit)
 	defer cancel()
 	cmd := exec.Command(path)

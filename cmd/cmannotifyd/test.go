@@ -8,16 +8,19 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"fangnetz/internal/host/alert"
 )
 
 // sendTest implements --test. It returns the exit status.
 func (d *daemon) sendTest(ctx context.Context, stdout, stderr io.Writer) (status int) {
-	general, err1 := alert.Scripts(d.dirs.alert)
-	special, err2 := alert.Scripts(filepath.Join(d.dirs.alert, "alarm"))
-	host, err3 := os.Hostname()
-	paths, err := slices.Concat(general, special), errors.Join(err1, err2, err3)
+	host, err := os.Hostname()
+	var paths []string
+	for _, dir := range d.testedDirs() {
+		found, dirErr := alert.Scripts(dir)
+		paths, err = append(paths, found...), errors.Join(err, dirErr)
+	}
 	if err == nil && len(paths) == 0 {
 		err = fmt.Errorf("%s has no executable script; cmannotifyd(8) shows how to install one", d.dirs.alert)
 	}
@@ -36,5 +39,22 @@ func (d *daemon) sendTest(ctx context.Context, stdout, stderr io.Writer) (status
 			fmt.Fprintf(stdout, "%s: done\n", path)
 		}
 	}
+	if !d.runsElsewhere() {
+		fmt.Fprintln(stderr, "cmannotifyd: the daemon is not running, so this node delivers no alerts; run systemctl enable --now cmannotifyd")
+	}
 	return status
+}
+
+// testedDirs returns the directories whose scripts get the test message.
+func (d *daemon) testedDirs() []string {
+	return []string{d.dirs.alert, filepath.Join(d.dirs.alert, "alarm")}
+}
+
+// runsElsewhere reports whether another process is cmannotifyd.
+func (d *daemon) runsElsewhere() bool {
+	files, _ := filepath.Glob(d.procDir + "/[0-9]*/comm") // the pattern is well-formed
+	return slices.ContainsFunc(files, func(file string) bool {
+		name, _ := os.ReadFile(file) // the process may have exited
+		return string(name) == "cmannotifyd\n" && filepath.Base(filepath.Dir(file)) != strconv.Itoa(os.Getpid())
+	})
 }
