@@ -92,7 +92,7 @@ func Compare(all []cluster.Examination) []cluster.Finding {
 			}
 		}
 	}
-	return append(found, groups(all)...)
+	return slices.Concat(found, groups(all), missingScripts(all))
 }
 
 // fill substitutes the compared item for %[1]s in a command.

@@ -104,6 +104,7 @@ func checks() []check {
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},
 		{"outages", outages}, {"witness", witnessStorage},
+		{mailCheck, mail},
 		// The readiness check is last, because its findings alone can reach maxFindings.
 		{"start guard", startGuard}, {"guest access", guestAccess},
 		{"readiness", vmReadiness},
