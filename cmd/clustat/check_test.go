@@ -57,10 +57,10 @@ func TestCheck(t *testing.T) {
 		{func(c *checked) { c.report.FencedOnlyByBMC = []string{"n1"} }, 0, "needs a BMC with power: n1 |"},
 		{func(c *checked) { c.report.Defects = []cluster.Defect{{Kind: cluster.DefectWiring, Text: "swapped"}} }, 2, "CRITICAL - swapped"},
 		{func(c *checked) { c.report.Defects = []cluster.Defect{{Kind: cluster.DefectMigration, Text: "closed"}} }, 1, "WARNING - closed"},
-		{guest("x", true), 1, "WARNING - running, but not in cluster.conf: x | nodes_online=2;;;0;2 services_started=1;;;0;2 incidents=0;;;0;2 unprotected=1;;;0;3"},
+		{guest("x", true), 1, "WARNING - x would not fail over: running, but not in cluster.conf | nodes_online=2;;;0;2 services_started=1;;;0;2 incidents=0;;;0;2 unprotected=1;;;0;3"},
 		{guest("x", false), 0, "unprotected=0;;;0;2"},
 		{guest("a", true), 0, "unprotected=0;;;0;2"}, // it has just been added to cluster.conf
-		{func(c *checked) { c.report.RunningDisabled = []string{"vm:b"} }, 1, "WARNING - disabled, but last seen running; enable or disable: vm:b"},
+		{func(c *checked) { c.report.RunningDisabled = []string{"vm:b"} }, 1, "WARNING - vm:b would not fail over: it is disabled, but was last seen running"},
 		{func(c *checked) { c.report.Pinned = []string{"vm:a"} }, 0, "started; allowed on one node only: vm:a |"},
 		{func(c *checked) { c.st.Members[1].Online = false }, 1, "WARNING - n2 is offline"},
 		{disk(true, "", 1, 2), 0, "OK - 2 of 2 nodes online"},

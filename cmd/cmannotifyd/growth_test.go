@@ -61,7 +61,7 @@ func TestFurtherGuestIsMailed(t *testing.T) {
 func TestFurtherUnmanagedGuestIsMailed(t *testing.T) {
 	m, f := newMailbox(t), alarmtest.With(alarm.GuestUnmanaged)
 	m.hold(f, time.Hour)
-	m.want("not in cluster.conf: x")
+	m.want("x would not fail over")
 	f.Status.Members[1].Capacity.Unmanaged = []cluster.Guest{{Name: "x", Running: true}, {Name: "y", Running: true}}
 	m.hold(f, time.Hour)
 	m.want("now also y - ")

@@ -165,9 +165,6 @@ func (h *hardStops) noteEntry(e cluster.Entry) {
 	case e.What == cluster.EntryFence && e.Result == cluster.Success:
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		report := e.Fencing()
-		report.Cause = h.config.Secrets.Redact(report.Cause)
-		e.Fence = &report
 		h.ledger.ForgetMissed(h.self)
 		for _, s := range h.ledger.Fence(e, h.losses[e.To], now()) {
 			h.publish(s)

@@ -86,7 +86,7 @@ func (c *Core) explainFencing(f *cluster.Fencing, now time.Time) {
 func remedy(node string, w *cluster.FencingWait, noDevice bool) string {
 	repair := "repair the cluster network"
 	if w.KeptUntil != 0 {
-		repair += " before " + cluster.Clock(w.KeptUntil)
+		repair += " by about " + cluster.Clock(w.KeptUntil)
 	}
 	switch {
 	case w.Alive && noDevice:

@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"net/url"
@@ -15,8 +16,9 @@ type Results struct{ StateDir string }
 
 // Failure is the last run of a script.
 type Failure struct {
-	At    time.Time
-	Error string // such as "exit status 1"; never the script's output
+	Format int       `json:"format"`
+	At     time.Time `json:"-"`     // that of the file
+	Error  string    `json:"error"` // such as "exit status 1"; never the script's output
 }
 
 func (r Results) path(script string) string {
@@ -35,7 +37,8 @@ func (r Results) Record(script string, result error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(path, []byte(result.Error()), 0o600)
+	text, _ := json.Marshal(Failure{Format: 1, Error: result.Error()}) // plain values cannot fail
+	return os.WriteFile(path, text, 0o600)
 }
 
 // Failure returns the last run of a script, if that has failed.
@@ -44,6 +47,9 @@ func (r Results) Failure(script string) (_ Failure, failed bool) {
 	if err != nil {
 		return Failure{}, false
 	}
-	text, _ := os.ReadFile(r.path(script)) // the file alone shows the failure
-	return Failure{info.ModTime(), string(text)}, true
+	// The file alone shows the failure, even if it is incomplete.
+	f := Failure{At: info.ModTime(), Error: "unknown error"}
+	text, _ := os.ReadFile(r.path(script))
+	_ = json.Unmarshal(text, &f)
+	return f, true
 }

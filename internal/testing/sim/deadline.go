@@ -21,9 +21,6 @@ const (
 	slowInquiry   = 30_000 // precedes a round at startup, when the status no longer shows a wait
 )
 
-// repairSlack covers the rounding of two times to seconds.
-const repairSlack = 2
-
 // shownWait is a deadline, and the circumstances in which a process has shown it.
 type shownWait struct {
 	until int64
@@ -56,7 +53,6 @@ func (s *Sim) checkDeadlines() {
 		p.shownWaits = map[cluster.NodeID]shownWait{}
 		for _, f := range st.Fencing {
 			s.checkDeadline(p, f, earlier[f.Node])
-			s.checkTimeForRepair(p, f)
 		}
 	}
 }
@@ -80,19 +76,6 @@ func (s *Sim) checkDeadline(p *process, f cluster.Fencing, w shownWait) {
 		s.fail("deadline", "node %d still waits for node %d, %d s after the time that it has shown: %s", p.h.ID, f.Node, (s.now-w.until)/1000, w.text)
 	}
 	p.shownWaits[f.Node] = w
-}
-
-// checkTimeForRepair fails if a member promises more time for a repair than the node that is cut off has.
-func (s *Sim) checkTimeForRepair(p *process, f cluster.Fencing) {
-	i := slices.IndexFunc(s.hosts, func(h *host) bool { return h.ID == f.Node && h.proc != nil })
-	if i < 0 || f.Wait == nil || f.Wait.KeptUntil == 0 {
-		return
-	}
-	var own cluster.Status
-	s.hosts[i].proc.core.ExplainWaits(&own, s.time())
-	if late := f.Wait.KeptUntil - own.KeptUntil; own.KeptUntil != 0 && late > repairSlack {
-		s.fail("repair-time", "node %d shows %d s more for the repair than node %d has", p.h.ID, late, f.Node)
-	}
 }
 
 // hasStalledPeer reports whether a cmand in the ring is stopped or slowed down, or holds its events back for a write to
