@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/cluster"
@@ -52,7 +53,7 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		power := askPower(ctx, x.Inquirer, c, a.About, a.Miswired, patience)
 		ev.DeviceAnswers = power.answers && a.Device
 		if a.Outside {
-			ev.DeviceAnswers = power.answers || power.unknowable
+			ev.DeviceAnswers, ev.PowerUnknown = power.answers || power.unknowable, power.whyUnknown()
 		}
 		if power.off {
 			ev.Finding = rgmanager.FindingOff
@@ -75,6 +76,18 @@ func PoweredOff(ctx context.Context, q Inquirer, c *conf.Config, id cluster.Node
 type powerState struct {
 	off, answers bool
 	unknowable   bool // no agent can report a status
+	reports      bool // an answer has a state, and is no rejected login
+}
+
+// whyUnknown returns the value of rgmanager.Inquired.PowerUnknown.
+func (s powerState) whyUnknown() fencewait.Cause {
+	switch {
+	case s.answers && !s.reports:
+		return fencewait.LoginRejected
+	case s.unknowable:
+		return fencewait.NoPowerStatus
+	}
+	return ""
 }
 
 // askPower asks all fence methods of a node at once, so that a dead device does not delay the others. A miswired
@@ -105,6 +118,7 @@ func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID
 	return powerState{
 		off:        slices.ContainsFunc(states, func(s powerState) bool { return s.off }),
 		answers:    slices.ContainsFunc(states, func(s powerState) bool { return s.answers }),
+		reports:    slices.ContainsFunc(states, func(s powerState) bool { return s.reports }),
 		unknowable: !slices.ContainsFunc(states, func(s powerState) bool { return !s.unknowable }),
 	}
 }
@@ -115,9 +129,11 @@ func stateOf(devices []cluster.DeviceState, err error) powerState {
 		return powerState{}
 	}
 	mayBeOn := func(d cluster.DeviceState) bool { return d.On || d.NoStatus || d.Error != "" }
+	reports := slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus && d.Error == "" })
 	return powerState{
+		reports:    reports,
 		off:        len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOn),
-		answers:    slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus && d.Error == "" || d.Rejected }),
+		answers:    reports || slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return d.Rejected }),
 		unknowable: !slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus }),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -48,8 +49,9 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 		{"a slow BMC beside a PDU", slowDevices{off, on}, false, rgmanager.Inquired{DeviceAnswers: true, Finding: rgmanager.FindingOff}, 3 * time.Second},
 		{"off does not wait", slowDevices{dead, off}, false, rgmanager.Inquired{DeviceAnswers: true, Finding: rgmanager.FindingOff}, 3 * time.Second},
 		{"kdump keeps its turn", slowDevices{noStatus, on}, false, rgmanager.Inquired{DeviceAnswers: true}, time.Second},
-		{"no agent has a status", slowDevices{noStatus}, false, rgmanager.Inquired{DeviceAnswers: true}, 0},
-		{"a rejected password", slowDevices{rejects}, false, rgmanager.Inquired{DeviceAnswers: true}, 0},
+		{"no agent has a status", slowDevices{noStatus}, false, rgmanager.Inquired{DeviceAnswers: true, PowerUnknown: fencewait.NoPowerStatus}, 0},
+		{"a rejected password", slowDevices{rejects, noStatus}, false, rgmanager.Inquired{DeviceAnswers: true, PowerUnknown: fencewait.LoginRejected}, 0},
+		{"a PDU beside it", slowDevices{rejects, on}, false, rgmanager.Inquired{DeviceAnswers: true}, time.Second},
 		{"DRBD", slowDevices{dead}, true, rgmanager.Inquired{Finding: rgmanager.FindingBlocks}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -35,6 +35,8 @@ type Facts struct {
 	// WatchdogFirst is set if no other method that would work precedes fence_watchdog.
 	WatchdogFirst bool
 	Marks
+	// PowerUnknown replaces the cause Powered, if the devices that have just answered have reported no state.
+	PowerUnknown Cause
 }
 
 func (f Facts) ridesOutages() bool       { return f.Conf.OutageTimeout > 0 }

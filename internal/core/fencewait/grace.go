@@ -1,6 +1,7 @@
 package fencewait
 
 import (
+	"cmp"
 	"time"
 
 	"fangnetz/internal/model/timing"
@@ -71,13 +72,14 @@ func (f Facts) graceAnswered(t Trigger) Plan {
 		return f.ask(Continue, 0, Unanswered)
 	}
 	f.Silent = true
+	cause := cmp.Or(f.PowerUnknown, Powered)
 	switch left := f.Conf.Grace() - f.SilentFor; {
 	case left <= 0:
 		return Plan{Step: FenceLater, Marks: Marks{Silent: true}}
 	case left < timing.InquiryPause*3/2:
-		return f.ask(AskLater, left, Powered)
+		return f.ask(AskLater, left, cause)
 	}
-	return f.ask(Continue, 0, Powered)
+	return f.ask(Continue, 0, cause)
 }
 
 // repeatTime is how long a power method usually takes to fail if its device answers queries.

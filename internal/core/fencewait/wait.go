@@ -17,17 +17,22 @@ const (
 	MayBeRunning Cause = "running"
 	Alive        Cause = "alive"
 	Powered      Cause = "powered"
+	// These replace Powered if no device has reported a state. The wait is the same.
+	LoginRejected Cause = "rejected"
+	NoPowerStatus Cause = "no-status"
 )
 
 // Explain returns the cause as the status words it.
 func (c Cause) Explain() string {
 	return map[Cause]string{
-		MayBeBooting: "it may be booting (post_join_delay)",
-		MayRejoin:    "it may be about to rejoin",
-		Unanswered:   "neither it nor its fence device answers, as in an outage of the network",
-		MayBeRunning: "it may still be running its services",
-		Alive:        "the node is alive, because it still writes to the witness",
-		Powered:      "its fence device reports it on",
+		MayBeBooting:  "it may be booting (post_join_delay)",
+		MayRejoin:     "it may be about to rejoin",
+		Unanswered:    "neither it nor its fence device answers, as in an outage of the network",
+		MayBeRunning:  "it may still be running its services",
+		Alive:         "the node is alive, because it still writes to the witness",
+		Powered:       "its fence device reports it on",
+		LoginRejected: "its fence device rejects the user or the password",
+		NoPowerStatus: "its fence devices cannot report whether it is on",
 	}[c]
 }
 

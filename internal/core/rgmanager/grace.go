@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/timing"
 )
@@ -52,7 +53,11 @@ func (m *Manager) answeredOutside(ev Inquired) {
 	if !ev.DeviceAnswers {
 		v.Asker = m.memberAfter(asker)
 	}
-	m.replan(id, ev.trigger())
+	facts := m.victimFacts(id)
+	if m.protocol >= featurePowerUnknown {
+		facts.PowerUnknown = ev.PowerUnknown
+	}
+	m.follow(id, fencewait.Next(ev.trigger(), facts))
 	if m.node(id).State == fencePending {
 		v.Asker, v.Answered, v.Inquiry = asker, ev.Method+1, Op{}
 	} else if cause := m.FenceWait(id).Cause; cause != before {

@@ -1,5 +1,7 @@
 package rgmanager
 
+import "fangnetz/internal/core/fencewait"
+
 // OldestProtocol and NewestProtocol are the range of protocol versions that this release supports. A version
 // defines the events, the replicated state and the decisions made from them. The cluster uses the newest
 // version that all members support (View.Protocol).
@@ -20,6 +22,7 @@ const (
 	featureDetours      = 16 // the history says when a migration has used another network
 	featureHostUUIDs    = 16 // the members compare the host UUIDs of their libvirtd
 	featureServiceRetry = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
+	featurePowerUnknown = 16 // the wait for a lost node says why its fence devices have reported no state
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -58,6 +61,9 @@ func (m *Manager) dropProtocol16() {
 		if n.Audit != nil && n.Audit.HostUUID != "" {
 			audit := *n.Audit
 			audit.HostUUID, n.Audit = "", &audit
+		}
+		if w := &n.Victim.Wait; w.Cause == fencewait.LoginRejected || w.Cause == fencewait.NoPowerStatus {
+			w.Cause = fencewait.Powered
 		}
 	}
 }
