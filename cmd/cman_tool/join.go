@@ -98,6 +98,9 @@ func (c *command) validate(ctx context.Context, q options) string {
 		return ""
 	}
 	path, err := exec.LookPath("ccs_config_validate")
+	if self, unknown := os.Executable(); err != nil && unknown == nil { // cron's PATH lacks /usr/sbin
+		path, err = exec.LookPath(filepath.Join(filepath.Dir(self), "ccs_config_validate"))
+	}
 	if err != nil {
 		fmt.Fprintln(c.stderr, "Cannot find ccs_config_validate, configuration was not checked but assumed to be OK.")
 		return ""
