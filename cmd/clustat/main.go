@@ -2,7 +2,7 @@
 //
 // The requested output, `... states unavailable: ...` and the usage message go to stdout. Option errors
 // (`clustat: ...`), `Could not connect to CMAN: ...` and warnings go to stderr. An example of a warning is a
-// service that is active on several nodes. On a terminal, the alarm list replaces the warnings.
+// service that is active on several nodes. If a person types the command, the alarm list replaces the warnings.
 //
 // RHCS_COMPAT selects the RHEL release whose output is emulated (compat.go).
 //
@@ -36,7 +36,7 @@ var long = []string{"json", "watch", "history::", "snmp", "check"}
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdin: os.Stdin, stdout: stdout, stderr: stderr, now: time.Now, version: version,
+	c := &command{stdin: os.Stdin, stdout: stdout, stderr: stderr, scripted: !getopt.Typed(stderr), now: time.Now, version: version,
 		compat: compatFor(os.Getenv("RHCS_COMPAT")), root: os.Geteuid() == 0, timeout: 10 * time.Second}
 	return getopt.Run(&help, args, stdout, stderr, c.run)
 }
@@ -50,6 +50,7 @@ type command struct {
 	compat         compatMode
 	root           bool          // the user is root; other users are not shown the configured node list
 	timeout        time.Duration // timeout for requests to cmand
+	scripted       bool          // no person has typed the command, so a program may parse even a terminal, as with ssh -t
 }
 
 // invocation is the parsed command line.
@@ -104,7 +105,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 		return 0
 	}
 	if !in.past {
-		c.resolveNames(st, &in)
+		c.hinting().resolveNames(st, &in)
 	}
 	switch {
 	case in.past:

@@ -72,7 +72,9 @@ func (c *command) show(st cluster.Status, opts options, interval time.Duration) 
 // go to stderr, so that the table keeps its format for programs that parse it.
 func (c *command) round(f alarm.Facts, opts options, clear string) int {
 	st := f.Status
-	opts.attended = opts.terminal && getopt.IsTerminal(c.stderr) && !opts.xml && !opts.json
+	readByPerson := !c.scripted || clear != "" // no program parses a screen that is redrawn
+	onTerminal := opts.terminal && getopt.IsTerminal(c.stderr)
+	opts.attended = readByPerson && onTerminal && !opts.xml && !opts.json
 	var b bytes.Buffer
 	b.WriteString(clear)
 	status := render(&b, st, opts, c.now())
@@ -90,6 +92,17 @@ func (c *command) round(f alarm.Facts, opts options, clear string) int {
 		}
 	}
 	return status
+}
+
+// hinting returns the command for a step that writes only hints to stderr. A hint repeats the name that a script
+// searches the output for.
+func (c *command) hinting() *command {
+	if !c.scripted {
+		return c
+	}
+	silent := *c
+	silent.stderr = io.Discard
+	return &silent
 }
 
 // oneFile reports whether stdout and stderr are the same file or pipe, as with 2>&1. It returns false

@@ -18,7 +18,7 @@ func TestCommandsOnATerminal(t *testing.T) {
 	s.protectGuest(t)
 	shows := func(command, pattern string) {
 		t.Helper()
-		awaitMatch(t, host1, pattern, "sh", "-c", OnTerminal(command))
+		awaitMatch(t, host1, pattern, "sh", "-c", typed(command))
 	}
 	wantOutput(t, host1, OnTerminal("clusvcadm --stop vm1"), "temporary", "clusvcadm --shutdown vm:vm1")
 	if out := run(t, host1, "sh", "-ec", "clusvcadm --start vm1 -m host2; clusvcadm --drain host1; clusvcadm --undrain host1"); strings.Contains(out, "membership list") {
@@ -37,6 +37,6 @@ func TestCommandsOnATerminal(t *testing.T) {
 	must(t, host2.AnswerOnly(t.Context(), host2))
 	must(t, host2.PowerOff())
 	for _, command := range []string{"clustat", "clustat -s vm1"} {
-		shows(command, `Critical: host2.* until \d\d:\d\d:\d\d.*fence_ack_manual host2`)
+		shows(command, `Critical: host2.* about \d\d:\d\d:\d\d.*fence_ack_manual host2`)
 	}
 }

@@ -63,5 +63,6 @@ func TestTypedCommands(t *testing.T) {
 	wantFailure(t, p.host1, "clusvcadm -M vm:web", "requires a target")
 	wantOutput(t, p.host1, "echo 'timeout --foreground 60 clusvcadm -d web surplus; true' >/root/old; "+typed("sh /root/old"), "Success")
 	wantOutput(t, p.host1, typed("clustat"), "vm:web is disabled: root@", "clusvcadm -e vm:web")
+	shell(t, p.host1, "test $("+onTerminal("clustat -s vm:web")+" | grep -c vm:web) = 1")
 	wantFailure(t, p.host1, "sed 's/version=\"1\"/version=\"2\"/; s/"+PowerPassword+"/wrong/' "+confFile+" | ccs_tool check --try -", "has failed its test")
 }
