@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"io"
 	"strings"
 	"testing"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/testing/wiretest"
 )
 
@@ -26,5 +28,28 @@ func TestStopSaysThatItIsTemporary(t *testing.T) {
 	}
 	if got := runAs(fixed(), "--stop", "web"); got != (result{"Local machine stopping vm:web...Success\n", "", 0}) {
 		t.Errorf("in a pipe: %+v", got)
+	}
+}
+
+type lockable struct{ pair }
+
+func (*lockable) Act(context.Context, wire.Action) (wire.Answer, error) { return wire.Answer{}, nil }
+
+func TestTypedLockSaysThatItLasts(t *testing.T) {
+	wiretest.Serve(t, new(lockable), true)
+	for _, tc := range []struct {
+		option       string
+		typed, hints bool
+	}{{"-l", true, true}, {"-l", false, false}, {"-u", true, false}} {
+		master, slave := terminal(t)
+		var stdout strings.Builder
+		c := fixed()
+		c.stdout, c.stderr, c.typed = &stdout, slave, tc.typed
+		status := c.run(t.Context(), []string{"clusvcadm", tc.option})
+		slave.Close()
+		got, _ := io.ReadAll(master) // ends with EIO
+		if status != 0 || strings.Count(stdout.String(), "\n") != 1 || (len(got) > 0) != tc.hints || strings.Contains(string(got), "outlasts a stop") != tc.hints {
+			t.Errorf("%+v: exit status %d, output %q, standard error %q", tc, status, &stdout, got)
+		}
 	}
 }

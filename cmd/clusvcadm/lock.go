@@ -41,6 +41,10 @@ func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 		return 1
 	}
 	fmt.Fprintln(c.stdout, done)
+	if verb == cluster.Lock && c.typed {
+		c.hint("The lock outlasts a stop of the cluster, and with remember_state a reboot of all nodes.\n" +
+			"No service starts until you run clusvcadm -u")
+	}
 	return 0
 }
 

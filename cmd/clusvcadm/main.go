@@ -40,7 +40,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	c := &command{stdout: stdout, stderr: stderr, client: wire.New(""), version: version,
-		compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT"))), root: os.Geteuid() == 0, timeout: 5 * time.Second}
+		compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT"))), root: os.Geteuid() == 0, typed: getopt.Typed(stderr), timeout: 5 * time.Second}
 	return getopt.Run(&help, args, stdout, stderr, c.run)
 }
 
@@ -51,6 +51,7 @@ type command struct {
 	version        string
 	compat         compatMode
 	root           bool
+	typed          bool          // a person has typed the command at a shell
 	timeout        time.Duration // timeout for requests that cmand can answer at once
 }
 
