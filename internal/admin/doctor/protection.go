@@ -15,7 +15,7 @@ func unproven(report cluster.Protection) (found []cluster.Finding) {
 	}
 	for _, node := range report.FenceUnproven {
 		found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Node: node, Check: "protection",
-			Text: "it is unproven that this node's fence devices switch this node and no other", Command: "fence_check --prove # fences each node; only while all services are disabled"})
+			Text: "it is unproven that this node's fence devices can switch this node and no other", Command: "fence_check --prove # fences each node; only while all services are disabled"})
 	}
 	return found
 }

@@ -23,9 +23,6 @@ import (
 // ipmiTime limits one run of ipmitool.
 const ipmiTime = 15 * time.Second
 
-// ipmiAgents are the names of fence_ipmilan, without the prefix "fence_". All but the first default to IPMI 2.0.
-var ipmiAgents = []string{"ipmilan", "ipmilanplus", "idrac", "imm", "ilo3", "ilo4", "ilo5"}
-
 // HostIdentity reads the identity of this host from its firmware, and in-band from its BMC.
 func (f *Fencer) HostIdentity(ctx context.Context) cluster.Identity {
 	guid, _ := f.ipmitool(ctx, "", getGUID) // many hosts have no in-band interface
@@ -53,7 +50,7 @@ func (f *Fencer) checkLogin(ctx context.Context, d conf.FenceDevice) error {
 func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) (cluster.Identity, error) {
 	l := line{agent: d.Agent, attrs: d.Attrs}
 	get := l.get
-	agent, address := slices.Index(ipmiAgents, strings.TrimPrefix(l.name(), "fence_")), get("ip", "ipaddr")
+	address := get("ip", "ipaddr")
 	if sharedByBlades := get("target", "plug", "port") != ""; sharedByBlades && identify || address == "" {
 		return cluster.Identity{}, nil
 	}
@@ -71,11 +68,12 @@ func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) 
 		})
 		return configured, err
 	}
-	if agent < 0 || get("hexadecimal_kg") != "" {
+	if !conf.UsesIPMI(d.Agent) || get("hexadecimal_kg") != "" {
 		return configured, nil
 	}
 	args := []string{"-I", "lan", "-H", address, "-E", "-v", "-N", "1", "-R", "2"}
-	if plus := get("lanplus"); conf.IsYes(plus) || agent > 0 && !conf.IsNo(plus) {
+	plusByDefault := l.name() != "fence_ipmilan"
+	if plus := get("lanplus"); conf.IsYes(plus) || plusByDefault && !conf.IsNo(plus) {
 		args[1] = "lanplus"
 	}
 	for _, o := range [][]string{{"-p", "ipport"}, {"-U", "username", "login"}, {"-C", "cipher"}, {"-L", "privlvl"}, {"-A", "auth"}} {

@@ -14,6 +14,14 @@ func IsBMC(agent string) bool {
 	return slices.ContainsFunc(bmcAgents, func(name string) bool { return strings.HasPrefix(path.Base(agent), name) })
 }
 
+// ipmiAgents are the names of fence_ipmilan, without the prefix "fence_".
+var ipmiAgents = []string{"ipmilan", "ipmilanplus", "idrac", "imm", "ilo3", "ilo4", "ilo5"}
+
+// UsesIPMI reports whether a fence agent is fence_ipmilan, under any of its names.
+func UsesIPMI(agent string) bool {
+	return slices.Contains(ipmiAgents, strings.TrimPrefix(path.Base(agent), "fence_"))
+}
+
 // Resolve returns the devices of a method, each with its agent and all attributes in the order that the agent gets.
 func (c *Config) Resolve(m FenceMethod) (all []FenceDevice) {
 	for _, d := range m.Devices {

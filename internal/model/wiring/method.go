@@ -21,6 +21,9 @@ type Method struct {
 	Wiring   string
 	BMC      *conf.FenceDevice // nil for a PDU or hypervisor
 	Watchdog bool
+	// untoldPrivilege is set if a status query also works for an account that may not switch the power. Only an IPMI
+	// session asks for its privilege at the login.
+	untoldPrivilege bool
 }
 
 var wiringAttrs = []string{"ip", "ipaddr", "hostname", "ipport", "udpport", "plug", "port", "switch", "target", "uuid", "systems_uri", "managed", "module_name", "modulename", "nodename"}
@@ -51,6 +54,7 @@ func PowerMethods(c *conf.Config, n conf.Node) (all []Method) {
 		m, wiring, power := Method{Index: i, Name: fm.Name}, []string{n.Name}, len(fm.Devices) > 0
 		for _, d := range c.Resolve(fm) {
 			power = power && conf.SwitchesPower(d.Agent)
+			m.untoldPrivilege = m.untoldPrivilege || !conf.UsesIPMI(d.Agent)
 			if conf.IsBMC(d.Agent) && m.BMC == nil {
 				m.BMC = &d
 			}

@@ -59,8 +59,10 @@ func (r Results) Judge(c *conf.Config, n conf.Node, m Method) (proven bool, defe
 		return false, defect
 	case m.onlyQueries():
 		return false, fmt.Sprintf("fence device %s of %s cannot switch the power with its privlvl; use operator or administrator", m.BMC.Name, n.Name)
-	case r.Ownership(c, n, m).Proven || r.latestTest(c, m.Wiring).At != 0:
+	case r.latestTest(c, m.Wiring).At != 0:
 		return true, ""
+	case r.Ownership(c, n, m).Proven:
+		return !m.untoldPrivilege, ""
 	}
 	if other := sharedWith(c, n, m); other != "" {
 		return false, fmt.Sprintf("fence device %s of %s is also the BMC of %s", m.BMC.Name, n.Name, other)
