@@ -99,7 +99,7 @@ type check struct {
 func checks() []check {
 	return []check{
 		{"quorum", localAlarms}, {"releases", releases}, {OldCode, oldCode}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
-		{"names", names}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins}, {"direct path", directPath},
+		{"names", names}, {"names", serverNames}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins}, {"direct path", directPath},
 		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdogDevice}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},

@@ -292,6 +292,7 @@ func TestDuplicateHostUUID(t *testing.T) {
 
 func TestSlowNames(t *testing.T) {
 	f := healthy(t)
+	delete(f.files, "/etc/hosts")
 	lookup := f.host.Lookup
 	h := f.write()
 	synctest.Test(t, func(t *testing.T) {

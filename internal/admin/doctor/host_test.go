@@ -67,6 +67,7 @@ func healthy(t *testing.T) *fixture {
 	f := &fixture{t: t, conf: healthyConf,
 		names: map[string]string{"host1-cluster": "192.168.20.11", "host2-cluster": "192.168.20.12"},
 		files: map[string]string{
+			"/etc/hosts":           "192.168.20.11 host1-cluster\n192.168.20.12 host2-cluster\n192.168.20.10 nfs\n192.168.30.11 alt1\n192.168.30.12 alt2\n",
 			"/etc/fstab":           "nfs:/srv /srv/nfs nfs hard\n",
 			startguard.HookFile:    "#!/bin/sh",
 			"/etc/cluster/authkey": "k", "/dev/watchdog": "", "/dev/kvm": "", "/usr/bin/qemu": "", "/srv/nfs/vm1.img": "",

@@ -37,7 +37,7 @@ func names(ctx context.Context, h *host, out *notes) error {
 
 // name checks the forward and reverse lookup of one name.
 func (h *host) name(ctx context.Context, out *notes, name string) {
-	hosts := fmt.Sprintf("getent ahosts %s; editor /etc/hosts", name)
+	hosts := hostsCommand(name)
 	began := time.Now()
 	at, err := h.locate(ctx, name)
 	took := time.Since(began)
@@ -50,6 +50,8 @@ func (h *host) name(ctx context.Context, out *notes, name string) {
 	case took > slowName && !h.listed(name):
 		// Names in /etc/hosts are exempt, because their lookup is slow only if the host is busy.
 		out.warn(hosts, "name resolution took %v for %s; add the name to /etc/hosts on every node", took.Round(100*time.Millisecond), name)
+	case len(h.Conf.Nodes) > 1:
+		h.adviseListing(out, "node", name)
 	}
 	out.fact("address", name, at.String())
 	began = time.Now()
@@ -61,6 +63,8 @@ func (h *host) name(ctx context.Context, out *notes, name string) {
 		out.warn(hosts, "reverse DNS lookup takes more than %v for %s (%s), which delays SSH logins and the start of cmand; add the address to /etc/hosts", slowAddr, at, name)
 	}
 }
+
+func hostsCommand(name string) string { return "getent ahosts " + name + "; editor /etc/hosts" }
 
 // listed reports whether /etc/hosts has a name or an address.
 func (h *host) listed(word string) bool { return resolve.Listed(h.read("/etc/hosts"), word) }

@@ -6,16 +6,22 @@ import (
 	"slices"
 )
 
-// packet describes a UDP packet of corosync.
+// packet describes a UDP packet of corosync, or a bridged packet of a guest.
 type packet struct {
 	device   string // the input or output interface
 	from, to netip.Addr
 	port     int
 	first    bool // true if outgoing (conntrack state "new"); false if incoming (state unknown)
+	// bridged is set for the first packet of an IPv4 TCP connection. Its addresses and ports are unknown, and `device`
+	// is both of its interfaces.
+	bridged bool
 }
 
 func (p packet) hook() string {
-	if p.first {
+	switch {
+	case p.bridged:
+		return "forward"
+	case p.first:
 		return "output"
 	}
 	return "input"
@@ -36,8 +42,12 @@ const maxJumps = 16
 
 // drops returns the name of a chain that is certain to drop the packet, or "" if there is none.
 func (r ruleset) drops(p packet) string {
+	family := "ip"
+	if p.from.Is6() {
+		family = "ip6"
+	}
 	for _, c := range r {
-		if c.Hook != p.hook() || c.Family == "ip6" && !p.from.Is6() || c.Family == "ip" && !p.from.Is4() || !slices.Contains([]string{"ip", "ip6", "inet"}, c.Family) {
+		if c.Hook != p.hook() || c.Family != family && c.Family != "inet" {
 			continue
 		}
 		end := r.through(c, p, 0)
@@ -135,17 +145,24 @@ func (p packet) match(given json.RawMessage) answer {
 		return maybe
 	}
 	var mine any
+	protocol, key := "udp", m.Left.Meta.Key
+	if p.bridged {
+		protocol = "tcp"
+	}
+	input, output := key == "iif" || key == "iifname", key == "oif" || key == "oifname"
 	switch on := m.Left.Payload; {
 	case m.Left.Meta.Key == "l4proto", on.Protocol == "ip" && on.Field == "protocol", on.Protocol == "ip6" && on.Field == "nexthdr":
-		mine = "udp"
-	case !p.first && (m.Left.Meta.Key == "iif" || m.Left.Meta.Key == "iifname"), p.first && (m.Left.Meta.Key == "oif" || m.Left.Meta.Key == "oifname"):
+		mine = protocol
+	case input && p.hook() != "output", output && p.hook() != "input":
 		mine = p.device
-	case p.first && m.Left.CT.Key == "state":
+	case p.hook() != "input" && m.Left.CT.Key == "state":
 		mine = "new"
+	case on.Protocol != protocol && slices.Contains([]string{"udp", "tcp", "icmp", "icmpv6", "sctp", "dccp"}, on.Protocol):
+		return no
+	case p.bridged:
+		return maybe
 	case on.Protocol == "udp" && on.Field == "dport", on.Protocol == "th" && on.Field == "dport":
 		mine = float64(p.port)
-	case on.Protocol == "tcp", on.Protocol == "icmp", on.Protocol == "icmpv6", on.Protocol == "sctp", on.Protocol == "dccp":
-		return no
 	case (on.Protocol == "ip" || on.Protocol == "ip6") && on.Field == "saddr":
 		mine = p.from
 	case (on.Protocol == "ip" || on.Protocol == "ip6") && on.Field == "daddr":

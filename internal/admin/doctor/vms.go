@@ -59,6 +59,8 @@ func vmReadiness(ctx context.Context, h *host, out *notes) error {
 		out.fact("host uuid", report.HostUUID, "libvirt")
 	}
 	nfs(h, out, report.Uses)
+	shareNames(h, out, used(report.Uses, cluster.NeedMount))
+	bridgedTraffic(ctx, h, out, report.Uses)
 	noteWiring(h, out, vms, report)
 	var problems []readiness.Problem
 	// The keys hold only the severity and the text, because the other fields differ between VMs.

@@ -49,6 +49,18 @@ func (h Host) ISCSITargets() map[string][]string {
 	return targets
 }
 
+// ISCSIPortals returns the names or addresses of the portals that the host has a record of.
+func (h Host) ISCSIPortals() (hosts []string) {
+	for _, dir := range []string{h.path("/etc/iscsi/nodes"), h.path("/var/lib/iscsi/nodes")} {
+		portals, _ := filepath.Glob(dir + "/*/*,*") // HOST,PORT[,GROUP]
+		for _, portal := range portals {
+			host, _, _ := strings.Cut(filepath.Base(portal), ",")
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
 func (h Host) attachments() (all []attachment) {
 	sessions, _ := filepath.Glob(h.path("/sys/class/iscsi_session/session*/targetname"))
 	for target, startups := range h.ISCSITargets() {

@@ -31,6 +31,20 @@ func (m Mount) Served() bool {
 	return slices.Contains([]string{"nfs", "nfs4", "ceph", "fuse.ceph", "fuse.ceph-fuse", "cifs", "smb3", "virtiofs"}, m.Type)
 }
 
+// Servers returns the hosts in the source of a network mount, such as nas:/srv, //nas/srv or mon1:6789,mon2:6789:/. A
+// host keeps its port and its brackets.
+func (m Mount) Servers() []string {
+	if unc, ok := strings.CutPrefix(m.Device, "//"); ok {
+		host, _, _ := strings.Cut(unc, "/")
+		return []string{host}
+	}
+	hosts, _, _ := strings.Cut(m.Device, "/")
+	if end := strings.LastIndexByte(hosts, ':'); end > 0 {
+		return strings.Split(hosts[:end], ",")
+	}
+	return nil
+}
+
 // RecoverLocks holds Y if the NFS client takes a lock again after its lease has expired. RecoverLocksCommand sets that.
 const (
 	RecoverLocks        = "/sys/module/nfs/parameters/recover_lost_locks"
