@@ -71,6 +71,8 @@ func (p *preflight) checkOwners(hosts map[string]cluster.Identity) {
 			p.doubts = append(p.doubts, fmt.Sprintf("%s: its BMC %s %s", b.Name, b.BMC(), o.Problem()))
 		case !o.Proven:
 			p.unproven = append(p.unproven, b.Name)
+		case b.Redfish:
+			p.untested = append(p.untested, b.Name)
 		}
 	}
 }

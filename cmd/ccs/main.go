@@ -55,6 +55,7 @@ type command struct {
 	seen           atomic.Pointer[[]byte] // that file itself
 	warned         bool
 	activated      bool // a running cluster has activated a configuration
+	added          addition
 	fence          *fence.Fencer
 	agents         string // directory of the resource agents
 	runDir         string // cmand's runtime directory, the same on every node
@@ -101,6 +102,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 		default:
 			err = a.do(c, ctx, c.q.asked[a.name])
 		}
+	}
+	if err == nil {
+		c.reportAdded(ctx) // only now, because an action holds the lock on cluster.conf
 	}
 	return c.exit(err)
 }

@@ -48,6 +48,7 @@ type preflight struct {
 	warnings []string
 	bmcs     []answeredBMC
 	unproven []string // the nodes whose BMC may belong to another machine
+	untested []string // the other nodes whose BMC account may lack the privilege to switch the power
 	enrolled bool     // SSH keys have been installed
 	// For --joinnode, joiner is the new node, and joined the cluster.conf that lists it.
 	joiner string
@@ -161,10 +162,11 @@ func (p *preflight) examine(ctx context.Context, logins bool) map[string]netip.A
 		}
 		return ask(ctx, p.hosts[name], q)
 	})
-	identities := map[string]cluster.Identity{}
+	identities, uuids := map[string]cluster.Identity{}, map[string]string{}
 	var mixed []string // as one host sees it; the others would repeat that
 	for i, a := range answers {
-		if identities[names[i]] = a.Host; mixed == nil {
+		identities[names[i]], uuids[names[i]] = a.Host, a.HostUUID
+		if mixed == nil {
 			mixed = a.Mixed
 		}
 		if address, found := a.Addresses[names[i]]; found {
@@ -180,6 +182,7 @@ func (p *preflight) examine(ctx context.Context, logins bool) map[string]netip.A
 		}
 	}
 	p.doubts = append(p.doubts, mixed...)
+	p.warnings = append(p.warnings, setup.SharedHostUUIDs(uuids)...)
 	p.checkOwners(identities)
 	return own
 }
@@ -235,6 +238,8 @@ func (c *command) finishPreflight(ctx context.Context, p *preflight, port int, l
 	return c.conclude(p)
 }
 
+const proofAdvice = "while all services are disabled, fence_check --prove tests that by fencing each node"
+
 // conclude prints the warnings of the checks, and returns all problems.
 func (c *command) conclude(p *preflight) error {
 	for _, text := range p.doubts {
@@ -244,12 +249,16 @@ func (c *command) conclude(p *preflight) error {
 			c.warn("%s", text)
 		}
 	}
-	if len(p.unproven) > 0 && len(p.problems) == 0 && len(p.names) > 1 {
+	willFence := len(p.problems) == 0 && len(p.names) > 1
+	if len(p.untested) > 0 && willFence {
+		c.warn("cannot tell whether the Redfish account may switch the power of %s; %s", strings.Join(p.untested, ", "), proofAdvice)
+	}
+	if len(p.unproven) > 0 && willFence {
 		evidence := "in-band IPMI"
 		if c.q.has("redfish") {
 			evidence = "in-band IPMI or the system UUID"
 		}
-		c.warn("cannot tell by %s whether the BMC address is right for %s; while all services are disabled, fence_check --prove tests that by fencing each node", evidence, strings.Join(p.unproven, ", "))
+		c.warn("cannot tell by %s whether the BMC address is right for %s; %s", evidence, strings.Join(p.unproven, ", "), proofAdvice)
 	}
 	for _, text := range p.warnings {
 		c.warn("%s", text)

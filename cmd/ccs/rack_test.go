@@ -31,8 +31,10 @@ const bmcPassword = "pa$$ w0rd"
 type rack struct {
 	wire.Backend
 	wire.Auditor
+	wire.Inspector
 	t        *testing.T
 	terminal bool
+	attended bool // no script runs ccs
 	// before is called before each step that changes a host, and may fail it.
 	before func(step string) error
 	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port, join, softdog, release,
@@ -41,6 +43,8 @@ type rack struct {
 	objections []string
 	tried      wire.TryAnswer
 	guids      map[string]string // of hosts and BMCs, by name
+	uuids      map[string]string // libvirt's host UUIDs
+	report     cluster.Protection
 	services   []cluster.Service
 	share      string // a directory that all hosts mount; empty if there is none
 
@@ -79,7 +83,7 @@ func withWitness(n int, path string) string {
 // ccs runs a command line on n1, with the password on standard input. It fails the test if the password is printed.
 func (r *rack) ccs(ctx context.Context, line string) (status int, stdout, stderr string) {
 	var out, errs strings.Builder
-	c := &command{stdin: strings.NewReader(bmcPassword + "\n"), stdout: &out, stderr: &errs, terminal: r.terminal, agents: "none"}
+	c := &command{stdin: strings.NewReader(bmcPassword + "\n"), stdout: &out, stderr: &errs, terminal: r.terminal, scripted: r.terminal && !r.attended, agents: "none"}
 	c.host = func(_ context.Context, name string) (host, error) {
 		return r.host(strings.Replace(name, "localhost", "n1", 1), &c.lastRead)
 	}
@@ -182,7 +186,7 @@ func (r *rack) examine(name, question string) (string, error) {
 	if err := json.Unmarshal([]byte(question), &q); err != nil {
 		return "", err
 	}
-	a := setup.Answer{Addresses: map[string]netip.Addr{}, Host: cluster.Identity{GUID: r.guids[name]}}
+	a := setup.Answer{Addresses: map[string]netip.Addr{}, Host: cluster.Identity{GUID: r.guids[name]}, HostUUID: r.uuids[name]}
 	switch {
 	case q.Corosync != "":
 		return "{}", nil
@@ -255,6 +259,8 @@ func (r *rack) Status(context.Context) (cluster.Status, error) {
 	}
 	return st, nil
 }
+
+func (r *rack) Protection(context.Context) (cluster.Protection, error) { return r.report, nil }
 
 func (r *rack) Act(_ context.Context, a wire.Action) (wire.Answer, error) {
 	if a.DryRun {

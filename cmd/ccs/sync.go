@@ -125,6 +125,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		effects := slices.DeleteFunc(c.effectsOn(ctx, h, text), func(line string) bool {
 			return slices.ContainsFunc(faults, func(f conf.Fault) bool { return f.Severity == conf.Warning && f.Message == line })
 		})
+		added := c.additionOn(ctx, h, text)
 		members, err := h.push(ctx, text)
 		if errors.Is(err, errDown) {
 			// cmand may be running on another node, so connect to the remaining ones in parallel.
@@ -135,6 +136,9 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		c.report(faults, false)
 		if err == nil {
 			c.activated = true
+			if added.services != nil { // --sync activates an edit for the second time
+				c.added = added
+			}
 			c.hint("%s", strings.Join(append(effects, "The configuration is active."), "\n"))
 			c.deliver(ctx, name, nodes, members, text)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/model/cluster"
 )
 
 // armWatchdogs gives nodes a watchdog device. A running cmand reports its device only when it joins, so it is
@@ -44,7 +45,7 @@ func (c *command) armWatchdogs(ctx context.Context, p *preflight, names []string
 }
 
 // confirmWatchdogs returns an error if a node has started without the watchdog device that alone can fence it. Only
-// cmand finds out whether a driver can reset the host.
+// cmand finds out whether a driver can reset the host, and only a real test whether it does.
 func (c *command) confirmWatchdogs(ctx context.Context, p *preflight) error {
 	for _, name := range p.watchdogOnly {
 		if !ask(context.WithoutCancel(ctx), p.hosts[name], setup.Question{Watchdog: true}).Armed {
@@ -52,5 +53,23 @@ func (c *command) confirmWatchdogs(ctx context.Context, p *preflight) error {
 				"run cmand doctor there, or ccs --addbmc %[1]s=BMC", name)
 		}
 	}
+	if names := p.unprovenWatchdogs(ctx); len(names) > 0 {
+		c.println("Only a watchdog can fence %s, and some watchdogs never reset their host.\n"+
+			"Run fence_check --prove while all services are disabled; it resets each unproven node.", cluster.Abbreviate(names))
+	}
 	return nil
+}
+
+// unprovenWatchdogs returns the nodes in watchdogOnly that are not known to have passed their real test.
+func (p *preflight) unprovenWatchdogs(ctx context.Context) []string {
+	if len(p.watchdogOnly) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, fileTime)
+	defer cancel()
+	report, err := p.hosts[p.watchdogOnly[0]].client.Protection(ctx)
+	return slices.DeleteFunc(slices.Clone(p.watchdogOnly), func(name string) bool {
+		doubted := slices.Contains(report.WatchdogUnproven, name) || report.HasDefect(name, cluster.DefectWatchdogTest)
+		return err == nil && !doubted
+	})
 }

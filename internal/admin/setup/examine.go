@@ -68,6 +68,7 @@ type Answer struct {
 	Keys        Keys             `json:",omitzero"`
 	Mixed       []string         `json:",omitempty"` // describes the nodes that are in another network
 	Host        cluster.Identity `json:",omitzero"`
+	HostUUID    string           `json:",omitempty"` // libvirt's; empty if unknown
 	BMC         cluster.Identity `json:",omitzero"`
 	Diagnosis   string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
 	Rejected    bool             `json:",omitempty"` // the cause is the user or the password
@@ -106,6 +107,8 @@ func Examine(ctx context.Context, q Question) Answer {
 	a := Answer{Addresses: map[string]netip.Addr{}}
 	identity := make(chan cluster.Identity)
 	go func() { identity <- (&fence.Fencer{}).HostIdentity(ctx) }()
+	uuid := make(chan string)
+	go func() { uuid <- hostUUID(ctx) }()
 	for _, program := range []string{"cmand", "corosync", "virsh"} {
 		if _, err := exec.LookPath(program); err != nil {
 			a.Problems = append(a.Problems, program+" is not installed")
@@ -134,7 +137,7 @@ func Examine(ctx context.Context, q Question) Answer {
 	if len(keyless) > 0 {
 		a.Problems = append(a.Problems, "cannot log in to "+strings.Join(keyless, ", ")+": "+MissingKeys)
 	}
-	a.Host = <-identity
+	a.Host, a.HostUUID = <-identity, <-uuid
 	return a
 }
 

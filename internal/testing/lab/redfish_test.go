@@ -113,10 +113,10 @@ func TestRedfish(t *testing.T) {
 			must(t, h.WriteFile("/etc/ssl/certs/ca-certificates.crt", bmcs.certificate, 0o644))
 		}
 		wantFailure(t, host1, swapBMCs(host1, host2, line)+" -i", "belongs to "+host2.ClusterName())
-		wantOutput(t, host1, line, "Cluster pair is running")
+		wantOutput(t, host1, line, "whether the Redfish account may switch the power", "Cluster pair is running")
 		run(t, host1, "ccs", "--addvm", "vm1", "autostart=0", "--activate")
 		p.place(t, host2, p.guests...)
-		awaitCheck(t, host1, allProven)
+		awaitCheck(t, host1, `OK - .*; unproven that fencing`)
 		shell(t, host1, "fence_check --all && ccs_tool check")
 	})
 	p.step(t, "a host that is off", func(t *testing.T) {
@@ -153,6 +153,7 @@ func TestRedfish(t *testing.T) {
 		began := time.Now()
 		run(t, host1, "fence_check", "--prove", host2.ClusterName())
 		p.awaitPowerOn(t, host2, began)
+		awaitCheck(t, host1, "right machine: "+host1.ClusterName()+", "+p.Hosts[2].ClusterName())
 	})
 }
 
