@@ -68,7 +68,8 @@ func (c *Core) explainFencing(f *cluster.Fencing, now time.Time) {
 	if m.WatchdogFences(f.Node) {
 		w.FencedAt = w.Until
 	}
-	if at := v.waitAt.Add(v.wait.Grace); v.wait.Grace > 0 && at.Before(v.deadline()) {
+	powerOffFollows := v.wait.Grace > 0 && v.wait.Cause != fencewait.LoginRejected
+	if at := v.waitAt.Add(v.wait.Grace); powerOffFollows && at.Before(v.deadline()) {
 		w.FencedAt = future(at)
 		f.Waiting += ", and it is fenced at " + clockTime(at) + " if it stays silent"
 	}

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -94,8 +95,14 @@ func testNoBMCFaults(t *testing.T, nodes int) {
 		defer p.spared(t, p.host1, p.guests[0])()
 		boots, cut := p.boots(t), time.Now()
 		must(t, p.host2.PowerOff())
-		awaitCheck(t, p.host1, "only its watchdog can fence it; the cluster waits until about .*; if the node is off, fence_ack_manual")
-		p.awaitFailover(t, cut, boots)
+		const outcome = `is unreachable; vm:.* restarts? at about (\S+): .*only its watchdog can fence it; .*if the node is off, fence_ack_manual`
+		awaitCheck(t, p.host1, outcome)
+		announced := regexp.MustCompile(outcome).FindStringSubmatch(try(t, p.host1, "clustat", "--check").Stdout)[1]
+		first := p.awaitFailover(t, cut, boots)
+		at, err := time.ParseInLocation(time.DateTime, cut.Format(time.DateOnly)+" "+announced, time.Local)
+		if late := first.at.Sub(at) - first.at.Sub(at).Round(24*time.Hour); err != nil || late < -5*time.Second || late > time.Minute {
+			t.Errorf("the restart was announced for %s, and the first write came at %v; %v", announced, first.at, err)
+		}
 
 		added, ack := writer{name: "added", share: p.share}, "fence_ack_manual "+p.host2.ClusterName()
 		added.define(t, p.host1)

@@ -68,7 +68,7 @@ func TestVMDetailsAndRelease(t *testing.T) {
 	run(t, c.host1, "virsh", "undefine", "web")
 	wantOutput(t, c.host2, "ccs --releasevm web", "keeps running on "+c.host1.ClusterName())
 	wantOutput(t, c.host1, "virsh list --persistent --name; virsh snapshot-list web --name", "web\n", "clean\n")
-	awaitScript(t, c.host2, "clustat --check | grep 'WARNING - running, but not in cluster.conf: web'")
+	awaitScript(t, c.host2, "clustat --check | grep 'WARNING - web would not fail over: running, but not in cluster.conf'")
 
 	// The event stream ends with a mark, and the guest outlives the cluster.
 	wantOutput(t, c.host1, get+`/v1/events -N >/root/events & until [ -s /root/events ]; do sleep 0.1; done

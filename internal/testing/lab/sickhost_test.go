@@ -106,7 +106,7 @@ func TestCableDuringShutdown(t *testing.T) {
 	host3 := p.Hosts[2]
 	cutDuringShutdown := func(t *testing.T) {
 		must(t, host3.Cut(t.Context(), Cluster))
-		awaitMatch(t, p.host2, "awaits fencing", "clustat", "--check")
+		awaitMatch(t, p.host2, "is unreachable|awaits fencing", "clustat", "--check")
 		shutDown(t, p.host1)
 		p.awaitGuests(t, p.host2, p.guests[0])
 		awaitScript(t, p.host1, "grep -q 'stays a member until the lost node returns' /var/log/cmand.log")

@@ -64,7 +64,7 @@ func (p *witnessPair) rebootSwitch(t *testing.T, outage, skew time.Duration, sto
 func TestSwitchReboot(t *testing.T) {
 	p := defaultCluster(t, 3)
 	p.rebootSwitch(t, 15*time.Second, 5*time.Second, false, p.host1, func() {
-		awaitMatch(t, p.host1, `no quorum: this node cannot reach .*cman_tool expected.*keep running until \d\d:`, "clustat", "--check")
+		awaitMatch(t, p.host1, `no quorum.*: this node cannot reach .*cman_tool expected.*keep running until \d\d:`, "clustat", "--check")
 		for _, command := range []string{"clustat", "clusvcadm -r vm:vm1"} { // on a terminal
 			awaitMatch(t, p.host1, "keep running until", "script", "-qc", command, "/dev/null")
 		}
@@ -96,7 +96,7 @@ func testSwitchOutages(t *testing.T, nodes int) {
 		guest, cut := p.guests[1], time.Now()
 		setBMCs(t, false, p.host2)
 		p.setPorts(t, false, nodes == 2, p.host2)
-		awaitMatch(t, p.host1, "awaits fencing", "clustat", "--check")
+		awaitMatch(t, p.host1, "is unreachable|is cut off", "clustat", "--check")
 		run(t, p.host1, "ccs", "-i", "--change", "rm", "outage_timeout=0", "--activate")
 		p.awaitEnd(t, p.host2, guest)
 		if measured(t, "isolation to stop", cut, time.Now()); time.Since(cut) < p.conf.OutageTimeout {

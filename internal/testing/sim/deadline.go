@@ -23,8 +23,9 @@ const (
 
 // shownWait is a deadline, and the circumstances in which a process has shown it.
 type shownWait struct {
-	until int64
-	text  string
+	until  int64
+	text   string
+	traced string // the latest cause in the trace
 	circumstances
 }
 
@@ -65,6 +66,9 @@ func (s *Sim) checkDeadline(p *process, f cluster.Fencing, w shownWait) {
 	if f.Wait != nil && f.Wait.Until != 0 {
 		if until := s.now + time.Unix(f.Wait.Until, 0).Sub(s.time()).Milliseconds(); w.until == 0 || until < w.until {
 			w.until, w.text = until, f.Waiting
+		}
+		if f.Wait.Why != w.traced {
+			w.traced = f.Wait.Why
 			s.trace(p.h.ID, "log: status of node %d: %s", f.Node, f.Waiting)
 		}
 	}
