@@ -52,9 +52,6 @@ func (h auditHost) ExpireWatchdog(ctx context.Context, withhold time.Duration) (
 }
 
 func (h auditHost) TryRoute(ctx context.Context, r audit.Route) error {
-	if r.ToMember {
-		return hypervisor.CheckForwardedRoute(ctx, h.dialer, r.VM(), r.To, wire.Socket)
-	}
 	return cmp.Or(hypervisor.CheckRoute(ctx, h.dialer, r.VM(), r.To))
 }
 

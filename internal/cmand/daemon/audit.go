@@ -184,10 +184,7 @@ func (a *auditor) auditResults(ctx context.Context) (all wiring.Results) {
 }
 
 func (a *auditor) auditRoutes(ctx context.Context) (settled bool) {
-	problems := a.tryEssentialRoutes(ctx, func(ctx context.Context, r audit.Route) error {
-		r.ToMember = true
-		return a.host.TryRoute(ctx, r)
-	})
+	problems := a.tryEssentialRoutes(ctx, a.host.TryRoute)
 	uuid, err := a.hostUUID(ctx)
 	amend := func(own *cluster.Audit) {
 		own.Paths = problems

@@ -21,8 +21,6 @@ type Route struct {
 	From, To     string
 	Mapping, URI string // empty for the default
 	Memory       conf.MemoryPath
-	// ToMember is set if cmand runs on the target, so that the test can include the forwarding of sockets.
-	ToMember bool `json:"-"`
 }
 
 // VM returns the attributes of a VM that takes the route.

@@ -46,33 +46,15 @@ func CheckDirectPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node 
 // CheckRoute tests the SSH login of a VM's migration to a node, and then its direct path if it has one. An error is a
 // cluster.Detour if the migration would use a cluster link instead.
 func CheckRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) (login, direct error) {
-	return tryRoute(ctx, dialer, vm, node, func(*ssh.Conn) error { return nil })
+	return tryRoute(ctx, dialer, vm, node, false)
 }
 
 // CheckMigrationPath is like CheckRoute, and also connects to the node's libvirtd. It accepts a detour.
 func CheckMigrationPath(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string) error {
-	return cluster.UnlessDetour(cmp.Or(tryRoute(ctx, dialer, vm, node, func(conn *ssh.Conn) error {
-		_, err := findLibvirtd(ctx, conn)
-		return err
-	})))
+	return cluster.UnlessDetour(cmp.Or(tryRoute(ctx, dialer, vm, node, true)))
 }
 
-// CheckForwardedRoute is like CheckRoute, and also tests that the node's sshd forwards UNIX sockets. It prefers the
-// given socket to that of libvirtd, which logs each unused connection as an error.
-func CheckForwardedRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node, socket string) error {
-	return cmp.Or(tryRoute(ctx, dialer, vm, node, func(conn *ssh.Conn) error {
-		if c, err := conn.Dial("unix", socket); err == nil {
-			c.Close()
-			return nil
-		}
-		if _, err := findLibvirtd(ctx, conn); err != nil {
-			return fmt.Errorf("check AllowStreamLocalForwarding and DisableForwarding in sshd_config: %w", err)
-		}
-		return nil
-	}))
-}
-
-func tryRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string, reach func(*ssh.Conn) error) (login, direct error) {
+func tryRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string, withLibvirtd bool) (login, direct error) {
 	to, err := target(vm, node)
 	if err != nil {
 		return err, nil
@@ -83,8 +65,8 @@ func tryRoute(ctx context.Context, dialer *ssh.Dialer, vm *conf.VM, node string,
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err = checkTargetHost(ctx, conn, dialer, node); err == nil {
-		err = reach(conn)
+	if err = checkTargetHost(ctx, conn, dialer, node); err == nil && withLibvirtd {
+		_, err = findLibvirtd(ctx, conn)
 	}
 	if err != nil {
 		return err, nil

@@ -149,7 +149,7 @@ func TestRealFenceTest(t *testing.T) {
 	awaitCheck(t, host2, "CRITICAL - .*the node that ran the agent went down")
 }
 
-// TestNoVMCanMigrate has faults that prevent every migration although the SSH login works.
+// TestNoVMCanMigrate gives two hosts one libvirt UUID, which prevents every migration although the SSH login works.
 func TestNoVMCanMigrate(t *testing.T) {
 	prereq.Long(t)
 	s := blankHosts(t, 2)
@@ -169,13 +169,6 @@ func TestNoVMCanMigrate(t *testing.T) {
 	restartLibvirtd(libvirtdConf(host1))
 	awaitCheck(t, host1, "WARNING - VMs cannot migrate between host1.* and host2.*host_uuid")
 	restartLibvirtd(libvirtdConf(host2))
-	awaitCheck(t, host1, "CLUSTER OK")
-
-	const reload = " /etc/ssh/sshd_config; pkill -HUP -o -x sshd"
-	shell(t, host2, "sed -i '1i DisableForwarding yes'"+reload)
-	try(t, host1, "clusvcadm", "--dry-run", "--reboot", host1.ClusterName()) // it has the paths tested at once
-	awaitCheck(t, host1, "WARNING - VMs cannot migrate from host1.*DisableForwarding")
-	shell(t, host2, "sed -i 1d"+reload)
 	awaitCheck(t, host1, "CLUSTER OK")
 }
 
