@@ -21,6 +21,7 @@ const (
 	featureFenceRetry   = 16 // a failed power method is repeated while fence_watchdog waits
 	featureDetours      = 16 // the history says when a migration has used another network
 	featureHostUUIDs    = 16 // the members compare the host UUIDs of their libvirtd
+	featureRebootOrder  = 16 // a rolling reboot shuts guests down in the reverse of their start order
 	featureServiceRetry = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
 	featurePowerUnknown = 16 // the wait for a lost node says why its fence devices have reported no state
 )

@@ -393,17 +393,27 @@ func (m *Manager) advancePreparation(t *turn) (waiting reason.Reason) {
 	if len(list) > 0 {
 		return list.joined()
 	}
-	for _, s := range m.ranked {
-		if s.hasGuest() && m.stoppableOn(s, t.Node) {
-			t.Stopped, s.Home = append(slices.Clip(t.Stopped), s.name), 0
-			m.intentChanged()
-			m.begin(s, &job{Kind: leave, Origin: t.Node, Why: reason.New(whyRebootStops, m.nodeName(t.Node))})
-		}
+	for _, s := range m.nextToStop(t.Node) {
+		t.Stopped, s.Home = append(slices.Clip(t.Stopped), s.name), 0
+		m.intentChanged()
+		m.begin(s, &job{Kind: leave, Origin: t.Node, Why: reason.New(whyRebootStops, m.nodeName(t.Node))})
 	}
 	if list = m.obstacles(t.Node).despite(t.Options); len(list) == 0 {
 		m.enterStep(t, cluster.RebootRebooting)
 	}
 	return list.joined()
+}
+
+// nextToStop returns the guests that a reboot shuts down now. One that another of them needs or precedes waits for that.
+func (m *Manager) nextToStop(id cluster.NodeID) []*service {
+	guests := filter(m.ranked, func(s *service) bool { return s.hasGuest() && m.stoppableOn(s, id) })
+	unneeded := filter(guests, func(s *service) bool {
+		return !slices.ContainsFunc(guests, func(o *service) bool { return o.conf.Depend == s.name || slices.Contains(s.successors, o) })
+	})
+	if circular := len(unneeded) == 0; circular || m.protocol < featureRebootOrder {
+		return guests
+	}
+	return unneeded
 }
 
 // advanceReboot orders the reboot, and waits until the node has joined with another boot ID.
