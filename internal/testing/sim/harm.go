@@ -136,13 +136,22 @@ func (s *Sim) noteFaults(h *host) {
 		fault = fault || split && o.powered && s.met[met]
 	}
 	for name, r := range h.Runs {
-		if r.Health.Fault != "" || !r.Idle && h.Broken(name, "io", "storage") || h.How("stop", name) != simhost.Works {
+		if h.hasFailed(name) || r.Health.Fault != "" || !r.Idle && h.Broken(name, "io", "storage") || h.How("stop", name) != simhost.Works {
 			s.guestFaultAt[r], fault = s.now, true
 		}
 	}
 	if fault {
 		s.nodeFaultAt[h.ID] = s.now
 	}
+}
+
+// hasFailed reports whether a host's cmand has a service in the state failed. It then leaves it to the administrator.
+func (h *host) hasFailed(name string) bool {
+	if h.proc == nil || h.proc.core.Manager() == nil {
+		return false
+	}
+	svc := h.proc.core.Manager().Services[name]
+	return svc != nil && svc.State == cluster.Failed
 }
 
 // leavesUnheard reports whether the peer in a split pair cannot know that a cmand leaves on purpose, and will fence its

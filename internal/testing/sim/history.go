@@ -66,13 +66,14 @@ func (h *host) restore() {
 	}
 }
 
-// recordedWrites returns, by VM, the latest write on an image that a remaining host has in its records.
+// recordedWrites returns, by VM, the latest write on the image in the newest record of the remaining hosts.
 func (s *Sim) recordedWrites() map[string]int {
-	writes := map[string]int{}
+	writes, newest := map[string]int{}, map[string]cluster.RecordVersion{}
 	for _, h := range s.hosts {
 		for name := range h.disk.vmRecords {
-			if c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current); err == nil && !h.gone {
-				writes[name] = max(writes[name], s.world.Content[simhost.RecordedImage(name, c.Record)])
+			c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current)
+			if err == nil && !h.gone && c.Version.Compare(newest[name]) >= 0 {
+				writes[name], newest[name] = s.world.Content[simhost.RecordedImage(name, c.Record)], c.Version
 			}
 		}
 	}
@@ -128,10 +129,10 @@ func (h *host) noteWitnessed(began time.Duration) {
 			_, is := t.task.Action.(local.StoreIntent)
 			return is && h.s.now-t.began > stampDelay.Milliseconds()/2
 		}
-		return o.proc != nil && (slices.ContainsFunc(o.proc.tasks, writes) || o.How("store", "") != simhost.Works)
+		return o.proc != nil && (o.proc.stalledUntil > h.s.now || slices.ContainsFunc(o.proc.tasks, writes) || o.How("store", "") != simhost.Works)
 	}
 	// The stamp has only what all members have confirmed. A late confirmation, or the departure of its sender, also
-	// needs a ring and a stored epoch.
+	// needs a ring and a stored epoch. A stalled cmand tells qdiskd nothing.
 	late := slices.ContainsFunc(h.s.hosts, storesLate)
 	for i := range h.s.unwitnessed {
 		if a := &h.s.unwitnessed[i]; late || a.late && slices.ContainsFunc(h.s.hosts, (*host).withholdsEvents) {

@@ -5,6 +5,7 @@ import (
 
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // vmStarted checks I1 and I2 before a service begins to run on a host. It uses what really runs,
@@ -90,9 +91,25 @@ func (s *Sim) acceptHistory(h *host, name string) {
 func (s *Sim) noteAdoptedCopy(m *rgmanager.Manager, ev rgmanager.RecordChanged) {
 	h, svc := s.host(ev.Node), m.Services[ev.Service]
 	if r := h.Runs[ev.Service]; r != nil && r.Manual && svc != nil && svc.Owner == h.ID && len(svc.DuplicateOn) < 2 {
-		s.acceptHistory(h, ev.Service)
-		s.unwitnessed = slices.DeleteFunc(s.unwitnessed, func(a acknowledgement) bool { return a.service == ev.Service && a.tpm > h.TPM[a.service] })
+		s.adoptHistory(h, ev.Service)
 	}
+}
+
+// noteLastCopy follows the end of a manual copy that has outlived the managed one, and that the cluster has stopped. It
+// was the last to write to the disk, so its state is that of the VM.
+func (s *Sim) noteLastCopy(at location) {
+	h := s.host(at.node)
+	others := slices.DeleteFunc(s.runsOn(at.service), func(id cluster.NodeID) bool { return id == h.ID })
+	stops := func(o *op) bool { a, is := o.task.Action.(rgmanager.Stop); return is && a.Service == at.service }
+	stopped := h.proc != nil && slices.ContainsFunc(h.proc.tasks, stops)
+	if r := h.Runs[at.service]; r != nil && r.Manual && stopped && len(others) == 0 {
+		s.adoptHistory(h, at.service)
+	}
+}
+
+func (s *Sim) adoptHistory(h *host, name string) {
+	s.acceptHistory(h, name)
+	s.unwitnessed = slices.DeleteFunc(s.unwitnessed, func(a acknowledgement) bool { return a.service == name && a.tpm > h.TPM[name] })
 }
 
 // followFork is endFork for a copy that has just migrated to a node.

@@ -168,6 +168,7 @@ func (s *Sim) followRuns() {
 func (s *Sim) noteRunEnded(at location) {
 	s.endFork(at)
 	s.noteAdoptedWrites(at)
+	s.noteLastCopy(at)
 	s.requests.runs[at] = period{s.requests.runs[at].first, s.now}
 }
 
