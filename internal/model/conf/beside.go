@@ -85,6 +85,12 @@ func Consequences(after *Config, st cluster.Status) func(Change) string {
 	return func(c Change) string { return c.consequence(configured[c.Service], states[c.Service], st) }
 }
 
+// Interrupts reports whether the change stops or restarts its service, whose status is `now`.
+func (c Change) Interrupts(now cluster.Service) bool {
+	managed := now.Owner != 0 && runs(now.State) && now.Flags&cluster.Frozen == 0
+	return managed && (c.Effect == Removed || c.Effect == Whole)
+}
+
 func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) string {
 	owner := ""
 	for _, m := range st.Members {

@@ -2,6 +2,7 @@ package conf
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
@@ -24,5 +25,19 @@ func TestUpdateNamesEveryStart(t *testing.T) {
 	}
 	if st.Manager.Locked = true; len(Starts(after, st)) > 0 {
 		t.Errorf("a locked cluster starts %v", Starts(after, st))
+	}
+}
+
+func TestInterruptsAgreesWithThePreview(t *testing.T) {
+	for _, now := range []cluster.Service{{State: cluster.Started, Owner: 1}, {State: cluster.Started, Owner: 1, Flags: cluster.Frozen}, {State: cluster.Disabled}, {State: cluster.Recoverable, LastOwner: 1}} {
+		now.Name = "vm:a"
+		st := cluster.Status{Members: []cluster.Member{{Name: "node1", ID: 1}}, Services: []cluster.Service{now}}
+		for _, effect := range []Effect{Added, Removed, Resumed, Immediate, NextStart, NextMigration, Parts, Whole} {
+			c := Change{Service: now.Name, Effect: effect}
+			text := Consequences(&Config{}, st)(c)
+			if want := strings.Contains(text, "STOPPED") || strings.Contains(text, "RESTARTED"); c.Interrupts(now) != want {
+				t.Errorf("Interrupts = %v for %q", !want, text)
+			}
+		}
 	}
 }

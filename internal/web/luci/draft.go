@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"fangnetz/internal/admin/confcheck"
 	"fangnetz/internal/api/wire"
@@ -148,8 +147,7 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 	config, _ := next.Config()
 	effect := conf.Consequences(config, p.Status)
 	for _, c := range resource.Diff(types, before, next) {
-		does := effect(c)
-		r.Changes = append(r.Changes, consequence{c, does, strings.Contains(does, "STOPPED") || strings.Contains(does, "RESTARTED")})
+		r.Changes = append(r.Changes, consequence{c, effect(c), c.Interrupts(p.Status.Service(c.Service))})
 	}
 	if len(r.Changes) == 0 {
 		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: "formatting changed only"}}}

@@ -171,8 +171,8 @@ func play(config string, now cluster.Status, up []string) (cluster.Status, []str
 			break
 		}
 		for _, a := range w.Actions() {
-			if line := w.Line(a); strings.HasPrefix(line, "destroy ") {
-				steps = append(steps, line)
+			if stop, ok := a.(rgmanager.Stop); ok && stop.Hard {
+				steps = append(steps, w.Line(a))
 			}
 			if h, ok := a.(rgmanager.History); ok {
 				steps = append(steps, p.formatEntry(h.Entry))
