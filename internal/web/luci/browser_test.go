@@ -271,7 +271,10 @@ func TestEventChangesOneRow(t *testing.T) {
 	eval[bool](p, `(() => {
 		window.touched = new Set();
 		window.table = document.querySelector("tbody");
-		new MutationObserver(all => all.forEach(m => window.touched.add(m.target.parentElement?.closest("tr")?.id ?? "")))
+		new MutationObserver(all => all.forEach(m => {
+			const moved = m.target == window.table ? [...m.addedNodes].filter(n => n.id) : [m.target.closest?.("tr") ?? m.target.parentElement?.closest("tr")];
+			moved.forEach(row => window.touched.add(row?.id ?? ""));
+		}))
 			.observe(window.table, {subtree: true, childList: true, characterData: true, attributes: true});
 		return true;
 	})()`)

@@ -4,11 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"strings"
+	"time"
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 // console holds the commands that open the console of a running VM.
@@ -27,6 +30,43 @@ func (r row) Console() *console {
 	return &console{
 		Serial: "clusvcadm --console " + cluster.ShellWord(r.Name),
 		Viewer: "virt-viewer --connect " + cluster.ShellWord("qemu+ssh://root@"+host+"/system") + " --domain-name " + cluster.ShellWord(name),
+	}
+}
+
+// AddDisplay returns the command that gives a VM a display.
+func (r row) AddDisplay() string {
+	return "virt-xml " + cluster.ShellWord(strings.TrimPrefix(r.Name, "vm:")) + " --add-device --graphics vnc,listen=none"
+}
+
+// followDisplays finds the VMs without a display, for as long as pages request that. It takes one query for each VM,
+// so no page waits for it.
+func (f *feed) followDisplays(ctx context.Context) {
+	for {
+		select {
+		case <-f.displaysWanted:
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		f.readDisplays(ctx)
+		wait.Sleep(ctx, max(usageInterval, share*time.Since(began)))
+	}
+}
+
+// readDisplays keeps what it knows about a VM if cmand does not answer.
+func (f *feed) readDisplays(ctx context.Context) {
+	p, _ := f.now(ctx)
+	ctx, cancel := context.WithTimeout(ctx, replyTime)
+	defer cancel()
+	noDisplay := map[string]bool{}
+	for _, r := range p.rows(func(s cluster.Service) bool { return strings.HasPrefix(s.Name, "vm:") }) {
+		details, err := f.cmand.Details(ctx, r.Name)
+		if details.NoDisplay || err != nil && p.noDisplay[r.Name] {
+			noDisplay[r.Name] = true
+		}
+	}
+	if !maps.Equal(noDisplay, p.noDisplay) {
+		f.set(func() { f.noDisplay = noDisplay })
 	}
 }
 
@@ -80,16 +120,12 @@ func (q *request) console() error {
 	if err != nil {
 		return err
 	}
-	name, isVM := strings.CutPrefix(s.Name, "vm:")
-	if !isVM {
+	if !strings.HasPrefix(s.Name, "vm:") {
 		return problem{http.StatusNotFound, s.Name + " is not a VM, and has no console."}
 	}
 	// noVNC draws images and the pointer from data: URLs.
 	q.w.Header().Set("Content-Security-Policy", contentPolicy+"; img-src 'self' data:")
-	return q.show("console", "Console of "+s.Name, true, p, struct {
-		row
-		AddDisplay string
-	}{p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0], "virt-xml " + cluster.ShellWord(name) + " --add-device --graphics vnc,listen=none"})
+	return q.show("console", "Console of "+s.Name, true, p, p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0])
 }
 
 // viewers tells the console page who is connected.

@@ -32,18 +32,20 @@ type feed struct {
 	noReport   string // why
 	failovers  []failover
 	usage      measurement
-	arrivals   arrivals // replaced, never modified
-	stopping   bool     // a planned stop of the cluster has begun; see feed.followStop
-	exited     bool     // the event stream has ended, and cmand has not answered since
+	noDisplay  map[string]bool // by service; replaced, never modified
+	arrivals   arrivals        // replaced, never modified
+	stopping   bool            // a planned stop of the cluster has begun; see feed.followStop
+	exited     bool            // the event stream has ended, and cmand has not answered since
 
-	usageWanted chan struct{} // signaled when a page wants new CPU and memory figures
-	moved       chan struct{} // signaled when a service may have changed its node
-	candidates  suits
-	drawn       list
+	usageWanted    chan struct{} // signaled when a page wants new CPU and memory figures
+	displaysWanted chan struct{} // signaled when a page links to the consoles of all VMs
+	moved          chan struct{} // signaled when a service may have changed its node
+	candidates     suits
+	drawn          list
 }
 
 func newFeed(c *wire.Client) *feed {
-	return &feed{cmand: c, changed: make(chan struct{}), usageWanted: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
+	return &feed{cmand: c, changed: make(chan struct{}), usageWanted: make(chan struct{}, 1), displaysWanted: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 }
 
 // run keeps the feed up to date until ctx is done.
@@ -66,6 +68,7 @@ func (f *feed) run(ctx context.Context) {
 	})
 	wg.Go(func() { f.followProtection(ctx) })
 	wg.Go(func() { f.followUsage(ctx) })
+	wg.Go(func() { f.followDisplays(ctx) })
 	wg.Go(func() { f.followArrivals(ctx) })
 	wg.Go(func() { f.followFailovers(ctx) })
 	wg.Wait()
@@ -123,6 +126,7 @@ type picture struct {
 	arrivals         arrivals
 	failovers        []failover
 	noReport         string
+	noDisplay        map[string]bool
 
 	Protection *cluster.Protection
 	usage      measurement // CPU and memory use of the nodes; set only by feed.withUsage
@@ -136,7 +140,7 @@ func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 	for {
 		f.mu.Lock()
 		p, changed := picture{Event: f.latest, received: f.received, err: f.err, Seen: f.changes, Protection: f.protection,
-			stopping: f.stopping, exited: f.exited, arrivals: f.arrivals, failovers: f.failovers, noReport: f.noReport}, f.changed
+			stopping: f.stopping, exited: f.exited, arrivals: f.arrivals, failovers: f.failovers, noReport: f.noReport, noDisplay: f.noDisplay}, f.changed
 		f.mu.Unlock()
 		if !p.received.IsZero() || p.err != nil || ctx.Err() != nil {
 			return p, changed

@@ -1,7 +1,6 @@
 package luci
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -9,6 +8,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
 )
 
 // guestLine is a row of the VMs page.
@@ -21,6 +21,7 @@ type guestLine struct {
 	Migration    *cluster.Migration
 	Verbs        []offer
 	IsVM         bool // the row is a <vm>, which can be released
+	HasConsole   bool
 }
 
 // listVerbs are the actions that can be applied to a selection of VMs. Each row also offers them, except
@@ -33,6 +34,12 @@ func (q *request) guests() error {
 	all, filter := p.guestLines(), q.FormValue("filter")
 	words := strings.Fields(strings.ToLower(filter))
 	lines := slices.DeleteFunc(slices.Clone(all), func(g guestLine) bool { return !hasWords(words, g.Name, g.State, g.Node, g.Note) })
+	order := orderOf(q.FormValue("sort"), q.FormValue("order"))
+	order.sort(lines)
+	consoles := q.offersConsole()
+	if consoles {
+		wait.Wake(q.site.feed.displaysWanted)
+	}
 	var verbs []offer
 	for _, v := range listVerbs {
 		verbs = append(verbs, vmOffer(v))
@@ -45,7 +52,8 @@ func (q *request) guests() error {
 		Columns  []column
 		Verbs    []offer
 		Consoles bool
-	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), verbs, q.offersConsole()})
+		Order    guestOrder
+	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), verbs, consoles, order})
 }
 
 // guestLines returns the rows of the VMs page, sorted by name.
@@ -57,7 +65,7 @@ func (p picture) guestLines() (lines []guestLine) {
 	}
 	for _, r := range p.rows(func(s cluster.Service) bool { return len(s.Domains()) > 0 }) {
 		g := guestLine{ID: r.Name, Name: strings.Join(r.Domains(), ", "), Service: r.Name, State: r.State.String(), Class: r.Class,
-			Use: p.UseOf(r.Service), Migration: r.Migration, IsVM: r.IsVM()}
+			Use: p.UseOf(r.Service), Migration: r.Migration, IsVM: r.IsVM(), HasConsole: r.IsVM() && r.Runs && !p.noDisplay[r.Name]}
 		notes := r.Flags.Names()
 		if r.Runs {
 			g.Node = short[r.Node]
@@ -92,7 +100,7 @@ func (p picture) guestLines() (lines []guestLine) {
 		}
 		lines = append(lines, g)
 	}
-	slices.SortStableFunc(lines, func(a, b guestLine) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(lines, func(a, b guestLine) int { return compareNatural(a.Name, b.Name) })
 	return lines
 }
 

@@ -204,3 +204,21 @@ func TestLoadIsAtMostFull(t *testing.T) {
 		t.Errorf("the load is %q", got)
 	}
 }
+
+func TestNoConsoleWithoutADisplay(t *testing.T) {
+	l := start(t)
+	st := healthyPicture().Status
+	st.Services = []cluster.Service{{Name: "vm:headless", State: cluster.Started, Owner: 1}, {Name: "vm:desktop", State: cluster.Started, Owner: 1}}
+	l.setStatus(t, st)
+	b := l.as(t, "configure")
+	if _, page := b.get("/service?name=vm:headless"); strings.Contains(page, `"/console?`) || !strings.Contains(page, "virt-xml headless") {
+		t.Errorf("the page should offer a display instead of the console:\n%s", page)
+	}
+	if _, page := b.get("/service?name=vm:desktop"); !strings.Contains(page, "Open the console") {
+		t.Errorf("the page should offer the console:\n%s", page)
+	}
+	waitFor(t, func() bool {
+		_, page := b.get("/vms")
+		return strings.Count(page, `"/console?`) == 1 && strings.Contains(page, "/console?service=vm%3adesktop")
+	})
+}

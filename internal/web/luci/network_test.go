@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-func (f *fake) Details(context.Context, string) (cluster.VMDetails, error) {
-	return cluster.VMDetails{Interfaces: []cluster.VMInterface{{MAC: name("aa"), Type: name("bridge"), Source: name("br0"), Model: name("virtio")}},
+func (f *fake) Details(_ context.Context, service string) (cluster.VMDetails, error) {
+	return cluster.VMDetails{NoDisplay: service == "vm:headless", Interfaces: []cluster.VMInterface{{MAC: name("aa"), Type: name("bridge"), Source: name("br0"), Model: name("virtio")}},
 		Snapshots: []cluster.VMSnapshot{{Name: name("clean"), State: name("running")}}}, nil
 }
 

@@ -95,18 +95,19 @@ func (q *request) service() error {
 	own := slices.DeleteFunc(slices.Clone(all), func(e cluster.Entry) bool { return e.Service != s.Name })
 	p.arrivals = p.arrivals.with(own)
 	r := p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0]
+	found := q.parts(r)
 	return q.show("service", s.Name, true, p, struct {
 		row
 		Parts       parts
 		Verbs       offers
-		LiveConsole bool // the user may open the console page
+		LiveConsole bool // the VM has a display, and the user may open the console page
 		Verdicts    []verdict
 		Past        []cluster.Entry
 		Line        timeLine
 		Silent      bool   // the history is unavailable
 		Why         string // reason for the current placement
 		ElementPath string // path of the service's element in cluster.conf
-	}{r, q.parts(r), offered(s), r.IsVM() && q.offersConsole(), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
+	}{r, found, offered(s), r.IsVM() && !found.NoDisplay && q.offersConsole(), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), serviceAt(s.Name)})
 }
 

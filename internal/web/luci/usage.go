@@ -3,6 +3,7 @@ package luci
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -58,19 +59,26 @@ func (f *feed) followUsage(ctx context.Context) {
 type use struct {
 	CPU, Memory string
 	Measured    bool
+
+	// The figures of the text, for sorting.
+	percent float64
+	used    cluster.MiB
+	size    cluster.Size
 }
 
 func useOf(load cluster.Load, measured bool, size cluster.Size, cpu string) use {
-	u := use{Measured: measured}
+	u := use{Measured: measured, size: size}
 	if size.CPUs > 0 {
 		u.CPU, u.Memory = count(size.CPUs, cpu), size.Memory.String()
 	}
 	if measured && size.CPUs > 0 {
 		// The kernel counts CPU time in ticks, and QEMU has more threads than vCPUs, so the load can exceed the size.
-		u.CPU = fmt.Sprintf("%.0f%% of %s", min(100, 100*load.CPUs/float64(size.CPUs)), u.CPU)
+		u.percent = math.Round(min(100, 100*load.CPUs/float64(size.CPUs)))
+		u.CPU = fmt.Sprintf("%.0f%% of %s", u.percent, u.CPU)
 		if load.Memory > 0 {
 			// The resident size includes QEMU's own memory.
-			u.Memory = min(load.Memory, size.Memory).String() + " of " + u.Memory
+			u.used = min(load.Memory, size.Memory)
+			u.Memory = u.used.String() + " of " + u.Memory
 		}
 	}
 	return u

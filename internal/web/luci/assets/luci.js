@@ -6,22 +6,26 @@
 // marked or open stays so.
 function morph(was, is) {
   if (was.isEqualNode(is)) return;
-  if (was.nodeName !== is.nodeName || was.id !== is.id) return was.replaceWith(is);
   if (was.nodeType !== Node.ELEMENT_NODE) { was.data = is.data; return; }
   if ("scripted" in was.dataset) return; // another script maintains its content
   for (const a of [...was.attributes]) if (!is.hasAttribute(a.name) && a.name !== "open") was.removeAttribute(a.name);
   for (const a of is.attributes) if (was.getAttribute(a.name) !== a.value) was.setAttribute(a.name, a.value);
+  // A child with an ID stays, wherever it moves. The others are paired by their position, unless their number changes.
   const old = [...was.childNodes], fresh = [...is.childNodes];
-  if (old.length !== fresh.length) { // what has a name stays, too
-    const named = new Map(old.filter(n => n.id).map(n => [n.id, n]));
-    return was.replaceChildren(...fresh.map(n => {
-      const kept = named.get(n.id);
-      if (kept?.nodeName !== n.nodeName) return n;
-      morph(kept, n);
-      return kept;
-    }));
+  const named = new Map(old.filter(n => n.id).map(n => [n.id, n]));
+  const unnamed = old.filter(n => !n.id), paired = unnamed.length === fresh.filter(n => !n.id).length;
+  const wanted = new Set(fresh.map(n => {
+    const kept = n.id ? named.get(n.id) : paired ? unnamed.shift() : null;
+    if (kept?.nodeName !== n.nodeName) return n;
+    morph(kept, n);
+    return kept;
+  }));
+  for (const n of old) if (!wanted.has(n)) n.remove();
+  let next = was.firstChild;
+  for (const n of wanted) {
+    if (n === next) next = n.nextSibling;
+    else was.insertBefore(n, next);
   }
-  old.forEach((node, i) => morph(node, fresh[i]));
 }
 
 async function refresh() {
@@ -29,10 +33,12 @@ async function refresh() {
   if (answer.redirected) return location.reload();
   if (!answer.ok && document.querySelector("[data-scripted]")) return; // a console outlasts a restart of cmand
   const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
+  const focused = document.activeElement;
   for (const part of ["nav", "main", "footer"]) {
     const next = fresh.querySelector(part);
     if (next) morph(document.querySelector(part), next);
   }
+  if (focused !== document.activeElement) focused?.focus({preventScroll: true}); // a row that moves loses the focus
 }
 
 const closeMenu = () => document.getElementById("more")?.removeAttribute("open");
