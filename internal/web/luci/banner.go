@@ -3,7 +3,6 @@ package luci
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"fangnetz/internal/api/wire"
@@ -13,19 +12,28 @@ import (
 
 // banner is a message about a problem, or about a setting that an administrator may forget to undo.
 type banner struct {
-	Bad   bool // a problem, as opposed to a notice
-	Text  string
-	Link  string // URL of the page with details; may be empty
-	More  string // text of the link
-	Lines []string
+	Bad      bool // a problem that no administrator has caused
+	Severity alarm.Severity
+	Text     string
+	Link     string // URL of the page with details; may be empty
+	More     string // text of the link
+	Lines    []string
+	Services []string // all affected services, if they are too many for Text
+	Alike    []string // further risks of the same kind
 	// Action and Command say what to do.
 	Action, Command string
 
 	subject string // the node or service whose page also shows the banner
 	offline bool   // it is the alarm of an offline node
-	past    bool   // it describes something that is over
+	past    *past  // set if it describes something that is over
 	general bool   // every page shows it
 }
+
+// Critical reports whether the banner is that of a critical alarm.
+func (b banner) Critical() bool { return b.Severity == alarm.Critical }
+
+// Label names the severity, so that it does not depend on colour.
+func (b banner) Label() string { return capitalized(b.Severity.String()) }
 
 // stale is the age of the cluster status at which a banner says that cmand is not responding.
 const stale = 3 * pulse
@@ -43,6 +51,9 @@ func (p picture) responding(now time.Time) bool { return p.err == nil && now.Sub
 
 // maxAlike limits the banners with one code, so that a fault that all VMs share does not fill the page.
 const maxAlike = 3
+
+// maxNamed is the longest list that cluster.Abbreviate keeps whole.
+const maxNamed = 5
 
 func (p picture) facts(now time.Time) alarm.Facts {
 	f := alarm.Facts{Status: p.Status, Report: p.Protection, NoReport: p.noReport}
@@ -63,21 +74,38 @@ func banners(p picture, now time.Time, subject string) (all []banner) {
 	alarms := alarm.List(p.facts(now))
 	total, shown := map[alarm.Code]int{}, map[alarm.Code]int{}
 	alarms = slices.DeleteFunc(alarms, p.toldOtherwise)
+	alarms, alike := firstRisks(alarms)
 	for _, a := range alarms {
 		total[a.Code]++
 	}
 	for _, a := range alarms {
 		switch shown[a.Code]++; {
 		case shown[a.Code] <= maxAlike || total[a.Code] == maxAlike+1 || a.Subject == subject && subject != "":
-			all = append(all, p.alarmBanner(a))
+			b := p.alarmBanner(a)
+			b.Alike = alike[a.Key()]
+			all = append(all, b)
 		case shown[a.Code] == maxAlike+1:
-			all = append(all, banner{Bad: p.alarmBanner(a).Bad, Text: fmt.Sprintf("%d more alarms are of this kind.", total[a.Code]-maxAlike), Command: "cmand doctor"})
+			all = append(all, banner{Bad: p.alarmBanner(a).Bad, Severity: a.Severity, Text: fmt.Sprintf("%d more alarms are of this kind.", total[a.Code]-maxAlike), Command: "cmand doctor"})
 		}
 	}
 	if p.Planned() {
 		return append(all, p.plannedStopBanner())
 	}
 	return append(p.withFailovers(all, now), p.notices()...)
+}
+
+// firstRisks keeps one alarm for each kind of risk, and returns the texts of the others by key. A lack of memory alone
+// raises one for each node and each size of VM.
+func firstRisks(alarms []alarm.Alarm) (kept []alarm.Alarm, others map[string][]string) {
+	others = map[string][]string{}
+	for _, a := range alarms {
+		if texts, seen := others[a.Key()]; seen && a.Code == alarm.Unprotected {
+			others[a.Key()] = append(texts, a.Text+".")
+		} else {
+			kept, others[a.Key()] = append(kept, a), nil
+		}
+	}
+	return kept, others
 }
 
 // toldOtherwise reports whether the banner of a planned stop, a rolling reboot or a freeze says the same as an alarm.
@@ -97,12 +125,10 @@ func (p picture) aboutFencing(a alarm.Alarm) bool {
 }
 
 func (p picture) alarmBanner(a alarm.Alarm) banner {
-	b := banner{Bad: a.Severity >= alarm.Warning && !a.Planned(), Text: a.Text + ".", Action: a.Action, Command: a.Command,
+	b := banner{Bad: a.Severity >= alarm.Warning && !a.Planned(), Severity: a.Severity, Text: a.Text + ".", Action: a.Action, Command: a.Command,
 		More: "Details", subject: a.Subject, offline: a.Code == alarm.NodeOffline}
-	first, _, _ := strings.Cut(a.Text, " ")
-	isName := strings.Contains(first, ":") || slices.ContainsFunc(p.Status.Members, func(m cluster.Member) bool { return m.Name == first })
-	if !isName && !strings.Contains(first, "_") {
-		b.Text = capitalized(b.Text)
+	if len(a.Affects) > maxNamed && a.Code != alarm.GuestUnmanaged { // an unmanaged guest has no page
+		b.Services = slices.SortedFunc(slices.Values(a.Affects), compareNatural)
 	}
 	switch {
 	case p.aboutFencing(a):
@@ -124,14 +150,23 @@ func (p picture) notices() (all []banner) {
 	add := func(page, name, text string) {
 		all = append(all, banner{Text: name + text, Link: link(page, "name", name), More: "Details"})
 	}
+	var frozen []string
 	for i := range p.Status.Services {
 		s := &p.Status.Services[i]
-		if f := s.Failure; f != nil && s.State == cluster.Started && s.Incident == nil {
+		recovered := s.Failure != nil && s.State == cluster.Started && s.Incident == nil
+		if f := s.Failure; recovered && !p.toldAsHardStop(s) {
 			add("/service", s.Name, fmt.Sprintf(" was recovered: %s of %s failed on %s.", f.Operation, f.Resource, p.NodeName(f.Node)))
-			all[len(all)-1].past = true
+			all[len(all)-1].past = &past{at: f.At, about: []string{s.Name}, events: 1}
 		}
 		if s.Flags&cluster.Frozen != 0 {
-			add("/service", s.Name, " is frozen and is not monitored or recovered.")
+			frozen = append(frozen, s.Name)
+		}
+	}
+	if len(frozen) > maxAlike {
+		all = append(all, banner{Text: cluster.Abbreviate(frozen) + " are frozen and are not monitored or recovered.", Link: "/?filter=frozen#services", More: "Details"})
+	} else {
+		for _, name := range frozen {
+			add("/service", name, " is frozen and is not monitored or recovered.")
 		}
 	}
 	for _, m := range p.Status.Members {

@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"html/template"
@@ -38,6 +39,7 @@ type column struct {
 	Class   string // CSS class
 	Label   string // the state in one word
 	Running int    // number of services that the node owns
+	Waiting int    // number of services that wait for the node to be fenced
 	Fenced  bool   // the node is waiting to be fenced
 }
 
@@ -89,6 +91,7 @@ func (p picture) board(filter string, suits func() map[string][]cluster.Candidat
 	b := board{picture: p, Columns: p.columns(), Filter: filter}
 	words := strings.Fields(strings.ToLower(filter))
 	rows := slices.DeleteFunc(p.rows(func(cluster.Service) bool { return true }), func(r row) bool { return !hasWords(words, r.Name, r.State, r.Flags, r.Node) })
+	slices.SortStableFunc(rows, troubleFirst)
 	common := ""
 	if len(b.Columns) > 0 {
 		common = strings.TrimPrefix(b.Columns[0].Name, b.Columns[0].Short)
@@ -112,11 +115,35 @@ func (p picture) board(filter string, suits func() map[string][]cluster.Candidat
 	return b
 }
 
+// The ranks of the services on the board. An ordinary start, stop or migration does not change the rank.
+const broken, waiting, ailing, well = 0, 1, 2, 3
+
+// troubleFirst sorts the troubled services by rank, awaited node and name. The others keep their order.
+func troubleFirst(a, b row) int {
+	if x, y := a.rank(), b.rank(); x != y || x == well {
+		return x - y
+	}
+	return cmp.Or(compareNatural(a.Waits, b.Waits), compareNatural(a.Name, b.Name))
+}
+
+func (r row) rank() int {
+	switch {
+	case r.Waits != "":
+		return waiting
+	case r.Class == "bad":
+		return broken
+	case r.Incident != nil || r.Unready || r.State == cluster.Recovering:
+		return ailing
+	}
+	return well
+}
+
 // columns returns a column for each node. It omits the quorum device, which runs no services.
 func (p picture) columns() []column {
-	running := map[cluster.NodeID]int{}
+	running, blocked := map[cluster.NodeID]int{}, map[string]int{}
 	for _, s := range p.Status.Services {
 		running[s.Owner]++
+		blocked[p.waitsFor(s)]++
 	}
 	var all []column
 	var names []string
@@ -124,7 +151,7 @@ func (p picture) columns() []column {
 		if m.QuorumDevice {
 			continue
 		}
-		c := column{Member: m, Class: "good", Label: "online", Running: running[m.ID]}
+		c := column{Member: m, Class: "good", Label: "online", Running: running[m.ID], Waiting: blocked[m.Name]}
 		switch {
 		case p.Status.AwaitsFencing(m.ID):
 			c.Class, c.Label, c.Fenced = "bad", "fencing", true

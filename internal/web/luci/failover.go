@@ -59,11 +59,13 @@ func (p picture) withFailovers(all []banner, now time.Time) []banner {
 		node, b := p.Status.Member(f.Node()), p.failoverBanner(f)
 		i := slices.IndexFunc(all, func(o banner) bool { return o.offline && o.subject == node.Name })
 		replaces := i >= 0 && f.Kind == hardstop.Fenced && !p.Status.AwaitsFencing(node.ID)
-		b.past = !replaces
+		if !replaces {
+			b.past = pastOf(f)
+		}
 		switch {
 		case !f.Stops[0].IsRecent(now):
 		case replaces:
-			b.Bad, b.Action = true, all[i].Text+" "+all[i].Action
+			b.Bad, b.Severity, b.Action = true, all[i].Severity, all[i].Text+" "+all[i].Action
 			all[i] = b
 		case len(b.Lines) == 0:
 		case f.OfHost():
@@ -83,6 +85,66 @@ func newest(all []banner) []banner {
 	if len(all) <= maxFailovers {
 		return all
 	}
-	rest := banner{Text: "The history has " + count(len(all)-maxFailovers, "earlier failure") + " of this kind.", Link: "/history", More: "History", past: true}
+	rest := banner{Text: "The history has " + count(len(all)-maxFailovers, "earlier failure") + " of this kind.", Link: "/history", More: "History", past: &past{}}
+	for _, b := range all[maxFailovers:] {
+		rest.past.add(*b.past)
+	}
 	return append(all[:maxFailovers], rest)
+}
+
+// toldAsHardStop reports whether the latest failure of a service belongs to a hard stop, which has a banner of its own.
+func (p picture) toldAsHardStop(s *cluster.Service) bool {
+	endsFailure := func(stop hardstop.Stop) bool {
+		return stop.Service == s.Name && (stop.RestartedOn == 0 || s.Failure.At <= stop.RestartedAt)
+	}
+	return slices.ContainsFunc(p.failovers, func(f failover) bool { return !f.Requested && slices.ContainsFunc(f.Stops, endsFailure) })
+}
+
+// past sums up events that are over.
+type past struct {
+	at     int64    // time of the latest, in milliseconds since the epoch
+	about  []string // nodes and services
+	events int
+}
+
+func pastOf(f failover) *past {
+	if f.OfHost() {
+		return &past{at: f.At, about: f.Nodes(), events: 1}
+	}
+	return &past{at: f.At, about: hardstop.Services(f.Stops), events: 1}
+}
+
+func (p *past) add(o past) {
+	p.at, p.events = max(p.at, o.at), p.events+o.events
+	for _, name := range o.about {
+		if !slices.Contains(p.about, name) {
+			p.about = append(p.about, name)
+		}
+	}
+}
+
+// fold holds the banners of past events behind one line.
+type fold struct {
+	Title, About string
+	Banners      []banner
+}
+
+// foldPast moves the banners of past events to Earlier.
+func (v *view) foldPast() {
+	var sum past
+	for _, b := range v.Banners {
+		if b.past != nil {
+			sum.add(*b.past)
+			v.Earlier.Banners = append(v.Earlier.Banners, b)
+		}
+	}
+	v.Banners = slices.DeleteFunc(v.Banners, func(b banner) bool { return b.past != nil })
+	v.Earlier.Title, v.Earlier.About = count(sum.events, "past event"), v.shortNames(sum.about)
+	switch {
+	case sum.at == 0:
+	case sum.events == 1:
+		v.Earlier.About += ", at " + v.At(sum.at)
+	default:
+		v.Earlier.About += "; the latest at " + v.At(sum.at)
+	}
 }

@@ -30,6 +30,7 @@ func TestTruthAtAGlanceInABrowser(t *testing.T) {
 			w.check(chromedp.Do(w.ctx, chromedp.EmulateViewport(int64(width), 700)))
 			w.open("/")
 			w.sees("#well", "The cluster is healthy. 3 of 3 nodes online, 5 of 6 services started, 3 guests running.")
+			eval[bool](w.tab, `document.querySelector("#well a").click(), true`)
 			w.sees("#assumptions", "wait for fence_ack_manual")
 			w.fits("summary")
 			w.vmPage()

@@ -47,6 +47,7 @@ type view struct {
 	Operate bool // the user may operate services
 	Admin   bool // the user may configure the cluster
 	Banners []banner
+	Earlier fold
 	Tasks   []task // newest first
 	Recent  *task  // the latest task, if it is in progress or has just ended
 	Page    any
@@ -68,7 +69,8 @@ func (v view) Drafted(r review) any {
 type entry struct {
 	Path, Name string
 	Here       bool
-	Wrong      int // number of problems to show next to the item
+	Wrong      int  // number of problems to show next to the item
+	Critical   bool // one of them is critical
 }
 
 // menu returns the menu items that the user may see. `here` is the path of the current page. An item is
@@ -84,6 +86,7 @@ func menu(here string, permission wire.Permission, wrong []banner) []entry {
 	for _, b := range wrong {
 		if b.Bad && here != "/" {
 			all[0].Wrong++
+			all[0].Critical = all[0].Critical || b.Critical()
 		}
 	}
 	for i := range all {
@@ -108,7 +111,9 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	if name != "status" {
 		v.Banners = bannersOf(v.Banners, title)
-	} else {
+	}
+	v.foldPast()
+	if name == "status" {
 		v.summarize()
 	}
 	if len(v.Tasks) > 0 && name != "tasks" && (v.Tasks[0].Ended.IsZero() || q.site.now().Sub(v.Tasks[0].Ended) < shown) {

@@ -96,6 +96,9 @@ func TestFailoverPictures(t *testing.T) {
 		t.Cleanup(func() { *shots = "" })
 	}
 	c, l := playScene(t)
+	if _, err := c.Node(1).Act(t.Context(), wire.Action{Verb: cluster.Migrate, Service: "vm:wiki", Target: 3}); err != nil {
+		t.Fatal(err)
+	}
 	p := l.tab(t, chromium(t), "root", true)
 	c.World.Break(3, true)
 	c.PowerOff(3)
@@ -103,19 +106,15 @@ func TestFailoverPictures(t *testing.T) {
 	p.await(`document.body.innerText.includes("cannot be fenced")`)
 	p.shoot("/", "during")
 	c.World.Break(3, false)
-	p.await(`document.body.innerText.includes("Restarted on")`)
+	p.await(`/Restarted on.*vm:wiki/.test(document.body.innerText) && !document.body.innerText.includes("Not restarted")`)
 	p.shoot("/", "failover")
-	// The README has room only for the top of the page.
+	// The README has room only for the nodes and the services.
 	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{})
 	p.check(err)
 	p.check(chromedp.Do(p.ctx, chromedp.EmulateViewport(1000, 300)))
 	p.open("/")
 	p.await(`(() => {
-		const nodes = [...document.querySelectorAll("h2")].find(h => h.innerText == "Nodes").closest("section");
-		const below = document.createRange();
-		below.selectNodeContents(document.body);
-		below.setStartBefore(nodes);
-		below.deleteContents();
+		document.querySelectorAll("#protection, footer").forEach(e => e.remove());
 		return true;
 	})()`)
 	p.save("overview")
@@ -132,18 +131,25 @@ func (p *tab) shoot(path, name string) {
 		if *only != "" && !slices.Contains(strings.Split(*only, ","), name+v.kind) {
 			continue
 		}
-		_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.dark}}})
-		p.check(err)
+		p.colourScheme(v.dark)
 		p.check(chromedp.Do(p.ctx, chromedp.EmulateViewport(v.width, 300)))
 		p.open(path)
 		p.save(name + v.kind)
 	}
 }
 
-// save writes a picture of the current page.
-func (p *tab) save(name string) {
+func (p *tab) colourScheme(scheme string) {
 	p.t.Helper()
-	picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
+	p.check(err)
+}
+
+// save writes a picture of the current page.
+func (p *tab) save(name string) { p.t.Helper(); p.write(name, chromedp.FullScreenshot(100)) }
+
+func (p *tab) write(name string, screenshot chromedp.Action[[]byte]) {
+	p.t.Helper()
+	picture, err := chromedp.Run(p.ctx, screenshot)
 	p.check(err)
 	if forManual := *only != ""; forManual { // Under the race detector, this takes many seconds per picture.
 		picture, err = fewColours(picture)

@@ -22,15 +22,12 @@ type assumption struct {
 	Link, More string
 }
 
-// summarize sets the Verdict, and moves the leading banner into it.
+// summarize sets the Verdict, and moves the leading banner into it. It follows foldPast.
 func (v *view) summarize() {
 	s := &summary{}
 	v.Verdict = s
-	lead := slices.IndexFunc(v.Banners, func(b banner) bool { return b.Bad && !b.past })
-	if lead < 0 {
-		lead = slices.IndexFunc(v.Banners, func(b banner) bool { return !b.past })
-	}
-	if lead >= 0 {
+	lead := max(0, slices.IndexFunc(v.Banners, func(b banner) bool { return b.Bad }))
+	if len(v.Banners) > 0 {
 		s.Lead = new(v.Banners[lead])
 		v.Banners = slices.Delete(v.Banners, lead, lead+1)
 	}

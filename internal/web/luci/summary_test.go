@@ -30,6 +30,7 @@ func statusText(t *testing.T, p picture) string {
 func statusHTML(t *testing.T, p picture) string {
 	var page strings.Builder
 	v := view{picture: p, responds: p.err == nil, Banners: banners(p, p.received, ""), Page: p.board("", func() map[string][]cluster.Candidate { return nil })}
+	v.foldPast()
 	v.summarize()
 	if err := render(&page, "status", v); err != nil {
 		t.Fatal(err)
@@ -53,7 +54,7 @@ func TestSummary(t *testing.T) {
 		{func(p *picture) { p.Protection.Pinned = []string{"vm:a"} }, []string{healthy, "vm:a, which can run on one node only"}},
 		{func(p *picture) { p.Protection.Risks = []cluster.Risk{{Services: []string{"vm:a"}}} }, []string{"At risk if a node fails: vm:a"}},
 		{func(p *picture) { p.Protection = nil }, []string{"The protection report is currently unavailable"}},
-		{func(p *picture) { p.Protection.FencedOnlyByBMC = []string{name("n1")} }, []string{healthy, "This assumes", "Only a BMC can fence " + name("n1")}},
+		{func(p *picture) { p.Protection.FencedOnlyByBMC = []string{name("n1")} }, []string{healthy, "1 assumption", "Only a BMC can fence " + name("n1")}},
 		{func(p *picture) { p.Protection.FenceUnproven = []string{"n2"} }, []string{healthy, "fence_check --prove"}},
 		{func(p *picture) { p.Protection.Defects = []cluster.Defect{{Text: "x"}} }, []string{"1 known defect"}},
 		{func(p *picture) { p.Protection.FenceUnchecked = []string{"n2"} }, []string{healthy, "The fence devices of n2 work"}},
