@@ -181,6 +181,14 @@ func (p picture) columns() []column {
 	return all
 }
 
+// WaitOf returns what delays the fencing of a node, or nil.
+func (p picture) WaitOf(node cluster.NodeID) *cluster.FencingWait {
+	if i := slices.IndexFunc(p.Status.Fencing, func(f cluster.Fencing) bool { return f.Node == node }); i >= 0 {
+		return p.Status.Fencing[i].Wait
+	}
+	return nil
+}
+
 // commonEnd returns the domain suffix that all names share, including its leading dot, or "" if there is
 // none.
 func commonEnd(names []string) string {

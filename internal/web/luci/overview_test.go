@@ -42,6 +42,17 @@ func TestTroubleComesFirst(t *testing.T) {
 	}
 }
 
+func TestLostNodeShowsTheEndOfTheWait(t *testing.T) {
+	const soon, late = 1000, 2000
+	for want, wait := range map[int64]cluster.FencingWait{soon: {FencedAt: soon, Until: late}, late: {Until: late}} {
+		p := healthyPicture()
+		p.Status.Fencing = []cluster.Fencing{{Node: 2, Wait: &wait}}
+		if _, nodes, _ := strings.Cut(statusHTML(t, p), `id="nodes"`); !strings.Contains(nodes, clock(time.Unix(want, 0))) {
+			t.Errorf("with %+v, the nodes are\n%s", wait, nodes)
+		}
+	}
+}
+
 func TestBannerNamesItsSeverity(t *testing.T) {
 	alarmtest.Each(t, func(t *testing.T, f alarm.Facts, a alarm.Alarm) {
 		b := picture{Event: wire.Event{Status: f.Status}}.alarmBanner(a)
