@@ -94,7 +94,7 @@ func (w workday) releaseAndProtect() {
 	w.fits("released")
 	w.open("/")
 	w.sees(`[id="vm:wiki"]`, "started")
-	w.sees("#well strong", "not in cluster.conf: web")
+	w.sees("#well strong", "web would not fail over")
 	w.fits("unmanaged")
 
 	w.act("/service?name=vm:wiki", ".ways", "stop")

@@ -97,7 +97,7 @@ func TestPlannedStopHidesNoDanger(t *testing.T) {
 	f, st = stopping()
 	st.Fencing = []cluster.Fencing{{Node: 2}}
 	f.store(wire.Event{Status: st})
-	expect(f, "!n2 is unreachable")
+	expect(f, "!n2 awaits fencing")
 
 	f, _ = stopping()
 	f.err, f.exited = io.EOF, true // a crash while vm:a is running

@@ -49,7 +49,7 @@ func TestSummary(t *testing.T) {
 	}{
 		{func(*picture) {}, []string{healthy, "2 of 2 nodes online, 1 of 2 services started, 1 guest running."}},
 		{guests(cluster.Guest{Name: "template"}, cluster.Guest{Name: "a", Running: true}), []string{healthy, "1 guest running"}},
-		{guests(cluster.Guest{Name: name("x"), Running: true}), []string{"2 guests running", "not in cluster.conf: " + name("x")}},
+		{guests(cluster.Guest{Name: name("x"), Running: true}), []string{"2 guests running", name("x") + " would not fail over"}},
 		{func(p *picture) { p.Protection.RunningDisabled = []string{"vm:off"} }, []string{"2 guests running", "vm:off would not fail over"}},
 		{func(p *picture) { p.Protection.Pinned = []string{"vm:a"} }, []string{healthy, "vm:a, which can run on one node only"}},
 		{func(p *picture) { p.Protection.Risks = []cluster.Risk{{Services: []string{"vm:a"}}} }, []string{"At risk if a node fails: vm:a"}},
