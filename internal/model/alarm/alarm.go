@@ -29,6 +29,7 @@ type Alarm struct {
 	Kind
 	Subject string // a node, a service, a device, a kind of risk, or the cluster
 	Text    string // a sentence without its full stop
+	Cause   string // the end of a long Text, after the outcome; may be empty
 	// Node and Service say where the details are. Either may be empty.
 	Node, Service string
 	// Affects names the guests of an alarm that stands for several.
@@ -42,6 +43,17 @@ func (a Alarm) Key() string { return Key(a.Code, a.Subject) }
 
 // Key returns the key of the alarm with a code and a subject.
 func Key(code Code, subject string) string { return string(code) + " " + subject }
+
+// Outcome returns Text without Cause.
+func (a Alarm) Outcome() string { return strings.TrimSuffix(a.Text, ": "+a.Cause) }
+
+// because appends a cause, which may be empty, to the text.
+func (a *Alarm) because(cause string) *Alarm {
+	if a.Cause = strings.TrimSuffix(cause, "."); cause != "" {
+		a.Text += ": " + a.Cause
+	}
+	return a
+}
 
 // Planned reports whether an administrator has caused the alarm, so that it only reminds of that.
 func (a Alarm) Planned() bool { return a.Delay >= reminderDelay }

@@ -17,7 +17,7 @@ func (l *lister) fencing(f cluster.Fencing) {
 	if f.Wait != nil {
 		why = f.Wait.Why + "; " + f.Wait.Remedy
 	}
-	a := l.addNode(NodeOffline, name, strings.Join(append([]string{l.whereabouts(f)}, outcomes(name, f, blocked)...), "; ")+": "+why)
+	a := l.addNode(NodeOffline, name, strings.Join(append([]string{l.whereabouts(f)}, outcomes(name, f, blocked)...), "; ")).because(why)
 	a.Affects, a.Explained = names(blocked), f.Attempts > 0
 	switch {
 	case l.Manager.Maintenance == cluster.InMaintenance:

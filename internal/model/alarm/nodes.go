@@ -37,7 +37,7 @@ func (l *lister) quorum() {
 		if l.KeptUntil != 0 {
 			outcome += "; its services are stopped hard at " + cluster.Clock(l.KeptUntil) + " unless quorum returns"
 		}
-		if a := l.add(NoQuorum, local.Name, outcome+": "+why); why != "" {
+		if a := l.add(NoQuorum, local.Name, outcome).because(why); why != "" {
 			a.Action = "No service starts on this node until it has quorum."
 		}
 	}

@@ -15,6 +15,7 @@ type banner struct {
 	Bad      bool // a problem that no administrator has caused
 	Severity alarm.Severity
 	Text     string
+	Cause    string
 	Link     string // URL of the page with details; may be empty
 	More     string // text of the link
 	Lines    []string
@@ -125,7 +126,7 @@ func (p picture) aboutFencing(a alarm.Alarm) bool {
 }
 
 func (p picture) alarmBanner(a alarm.Alarm) banner {
-	b := banner{Bad: a.Severity >= alarm.Warning && !a.Planned(), Severity: a.Severity, Text: a.Text + ".", Action: a.Action, Command: a.Command,
+	b := banner{Bad: a.Severity >= alarm.Warning && !a.Planned(), Severity: a.Severity, Text: a.Outcome() + ".", Cause: a.Cause, Action: a.Action, Command: a.Command,
 		More: "Details", subject: a.Subject, offline: a.Code == alarm.NodeOffline}
 	if len(a.Affects) > maxNamed && a.Code != alarm.GuestUnmanaged { // an unmanaged guest has no page
 		b.Services = slices.SortedFunc(slices.Values(a.Affects), compareNatural)
