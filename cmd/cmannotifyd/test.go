@@ -29,7 +29,7 @@ func (d *daemon) sendTest(ctx context.Context, stdout, stderr io.Writer) (status
 		return 1
 	}
 	ev := event{kind: "alarm", text: "test message from " + host, quorum: "1", environment: map[string]string{
-		"STATE": "test", "ALARM": "test", "CODE": "test", "SUBJECT": host, "SEVERITY": "notice", "ACTION": "Nothing is wrong."}}
+		"STATE": "test", "ALARM": "test", "CODE": "test", "SUBJECT": host, "SEVERITY": "notice", "ACTION": "This is only a test."}}
 	d.debug = true
 	for _, path := range paths {
 		if err := d.execute(ctx, path, d.variables(ev)); err != nil {

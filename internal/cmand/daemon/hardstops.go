@@ -78,7 +78,7 @@ func openHardStops(l *link, o *Options, past *history) *hardStops {
 		return h
 	}
 	h.ledger = stored.Ledger
-	h.ledger.LoseSight(alive)
+	h.ledger.Reopen(h.self, alive, stored.BootID != o.Self.BootID && o.Self.Unclean)
 	if stored.BootID == o.Self.BootID {
 		return h
 	}

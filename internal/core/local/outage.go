@@ -25,6 +25,7 @@ type outage struct {
 	limit    time.Duration // the limit that every later quorum knows
 	until    time.Time     // as in the latest Keep
 	stopAt   time.Time     // when cmand stops the services; zero once that time has passed
+	endedAt  time.Time     // when it last did that
 	returned time.Time     // when a heartbeat last returned within a quorum; zero after a view
 	// shared holds when a heartbeat last returned within a quorum that had each node. That node has had the same proof.
 	shared map[cluster.NodeID]time.Time
@@ -149,6 +150,7 @@ func (c *Core) endOutage() {
 	for _, name := range m.Names() {
 		if m.MayRunOn(name).Has(c.local) {
 			c.execute(rgmanager.Stop{On: c.local, Service: name, Hard: true})
+			c.outage.endedAt = c.now
 		}
 	}
 	c.log(LevelError, "quorum has not returned within outage_timeout; stopping all local services")

@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
 )
 
 // ExplainWaits adds to a status what this node waits for, until when, and which command ends the wait.
@@ -27,8 +28,10 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 			s.Incident.Cause = strings.TrimSuffix(s.Incident.Cause, ".") + "; " + c.announcement(s.Name, *f)
 		}
 	}
-	if c.RidesOutage(now) && !c.Disarmed() && slices.ContainsFunc(m.Names(), func(name string) bool { return m.MayRunOn(name).Has(c.local) }) {
+	if c.RidesOutage(now) && !c.Disarmed() {
 		st.KeptUntil = c.outage.stopAt.Unix()
+	} else if !c.lostAt.IsZero() && c.outage.endedAt.After(c.lostAt) {
+		st.EndedAt = c.outage.endedAt.Unix()
 	}
 	if len(st.Fencing) == 0 || !c.InStep() || c.unsaved != nil { // a node that cannot write its state fences nobody
 		return
@@ -77,7 +80,8 @@ func (c *Core) explainFencing(f *cluster.Fencing, now time.Time) {
 		f.Waiting += "; the cluster waits until about " + cluster.Clock(w.Until)
 	}
 	if w.Alive || v.wait.Cause == fencewait.Unanswered {
-		w.KeptUntil = future(c.peerKeepsUntil(f.Node))
+		until := c.peerKeepsUntil(f.Node)
+		w.KeptUntil, w.Ended = future(until), !until.IsZero() && now.After(until.Add(timing.InquiryPause))
 	}
 	w.Remedy = remedy(c.Conf().NodeName(f.Node), w, f.NoDevice)
 	f.Wait, f.Waiting = w, f.Waiting+"; "+w.Remedy
@@ -90,6 +94,8 @@ func remedy(node string, w *cluster.FencingWait, noDevice bool) string {
 		repair += " by about " + cluster.Clock(w.KeptUntil)
 	}
 	switch {
+	case w.Alive && w.Ended && !noDevice:
+		return repair + "; fence_node " + node + " ends the wait"
 	case w.Alive && noDevice:
 		return repair + "; switching the node off and running fence_ack_manual " + node + " ends the wait, but stops its guests hard"
 	case w.Alive:

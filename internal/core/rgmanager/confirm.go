@@ -102,6 +102,9 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 	report := cluster.FenceReport{Kind: cluster.FencedByAgent, Cause: v.Why.String()}
 	if v.User != "" {
 		report.Kind = cluster.FencedOnRequest
+		if lostThereby := m.Now-v.Since < time.Minute.Milliseconds() && v.Why.Code == whyNodeLost; lostThereby {
+			report.Cause = reason.New(whyRequested).String()
+		}
 	}
 	if i := len(v.Tried) - 1; i >= 0 {
 		report.Method, report.Device, report.Agent = v.Tried[i].Method, v.Tried[i].Device, v.Tried[i].Agent

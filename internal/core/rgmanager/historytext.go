@@ -17,6 +17,7 @@ var (
 
 	// Fencing.
 	whyNotFenced     = reason.Define("not-fenced", "not fenced: {0}")
+	whyRequested     = reason.Define("fence-requested", "requested")
 	whyNeverOff      = reason.Define("never-off", "the node was reported as powered off but rejoined without rebooting")
 	whySeesItsFence  = reason.Define("sees-its-fence", "the node detected that it is fenced from shared storage")
 	whyEvicted       = reason.Define("evicted-for", "fault_fencing: the node can neither run nor stop {0}")

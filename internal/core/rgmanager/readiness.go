@@ -119,6 +119,17 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 	}
 }
 
+// awaitedVictim returns cluster.Service.AwaitedNode.
+func (m *Manager) awaitedVictim(s *service) cluster.NodeID {
+	switch {
+	case len(s.MayRun) == 0 || !all(s.MayRun, m.MustBeFenced):
+		return 0
+	case s.MayRun.Has(s.LastOwner):
+		return s.LastOwner
+	}
+	return s.MayRun[0]
+}
+
 // lacksTarget reports whether a service waits for a fencing, after which no member could start it.
 func (m *Manager) lacksTarget(s *service, online cluster.NodeIDs) bool {
 	if s.Owner != 0 || !slices.ContainsFunc(s.MayRun, m.MustBeFenced) {

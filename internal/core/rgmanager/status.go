@@ -76,7 +76,10 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		if svc.WaitsFor, svc.Booting = s.waitsFor(), s.booting(); s.needsPings() {
 			svc.Agent = s.Agent
 		}
-		svc.Unready, svc.Stranded = s.overdue(), svc.Incident != nil && m.lacksTarget(s, online)
+		svc.Unready = s.overdue()
+		if svc.Incident != nil {
+			svc.AwaitedNode, svc.Stranded = m.awaitedVictim(s), m.lacksTarget(s, online)
+		}
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		svc.FaultFencing = coming.of(s)
 		st.Services = append(st.Services, svc)

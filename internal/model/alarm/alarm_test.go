@@ -114,6 +114,15 @@ func TestAlarmBeginsWithTheOutcome(t *testing.T) {
 		"n2 is unreachable; vm:a, vm:b restart if its fencing succeeds, which is tried by about 12:04:00": func(f *cluster.Fencing, _ []cluster.Service) {
 			f.Wait = &cluster.FencingWait{Until: at(4)}
 		},
+		"n2 is cut off; its services can be stopped hard at any time; vm:a, vm:b restart at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+			f.Wait = &cluster.FencingWait{Alive: true, FencedAt: at(4)}
+			for i := range s { // as after a restart of cmand
+				s[i].LastOwner, s[i].AwaitedNode, s[i].RestartsAt = 0, 2, at(4)
+			}
+		},
+		"n2 is cut off; its services were stopped hard; vm:a, vm:b restart once n2 is fenced": func(f *cluster.Fencing, _ []cluster.Service) {
+			f.Wait = &cluster.FencingWait{Alive: true, Ended: true}
+		},
 		"n2 is unreachable; it is fenced at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
 			f.Wait = &cluster.FencingWait{FencedAt: at(4)}
 			clear(s)
@@ -128,8 +137,9 @@ func TestAlarmBeginsWithTheOutcome(t *testing.T) {
 		st.Services = append(st.Services, st.Services[0])
 		st.Services[1].Name = "vm:b"
 		change(&st.Fencing[0], st.Services)
-		if got, _, _ := strings.Cut(alarm.List(f)[0].Text, ": "); got != want {
-			t.Errorf("the alarm begins with %q; want %q", got, want)
+		all := alarm.List(f)
+		if got, _, _ := strings.Cut(all[0].Text, ": "); got != want || len(all) != 1 {
+			t.Errorf("the first of %d alarms begins with %q; want only %q", len(all), got, want)
 		}
 	}
 }
@@ -144,5 +154,13 @@ func TestOfferedCommandsWork(t *testing.T) {
 		if a := alarm.List(f)[0]; strings.Contains(a.Action, "fence_node") == noDevice || strings.Contains(a.Action, "off hard") == noDevice {
 			t.Errorf("without a device: %t; the advice is %q", noDevice, a.Action)
 		}
+	}
+}
+
+func TestLoserOfASplitHasOneAlarm(t *testing.T) {
+	f := alarmtest.With(alarm.NoQuorum, alarm.DeviceOffline)
+	f.Status.Device.Disk.Rivalled, f.Status.EndedAt = true, 1000
+	if got := alarm.List(f); len(got) != 1 || !strings.Contains(got[0].Outcome(), cluster.Clock(1000)) {
+		t.Errorf("the alarms are %+v; want no_quorum, with the time at which the services have ended", got)
 	}
 }

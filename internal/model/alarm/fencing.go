@@ -12,7 +12,7 @@ import (
 // so it has the outcome and its time.
 func (l *lister) fencing(f cluster.Fencing) {
 	name := l.nodeName(f.Node)
-	blocked := slices.DeleteFunc(slices.Clone(l.Services), func(s cluster.Service) bool { return !l.waitsForFencing(s) || s.LastOwner != f.Node })
+	blocked := slices.DeleteFunc(slices.Clone(l.Services), func(s cluster.Service) bool { return l.awaitedBy(s) != f.Node })
 	why := cmp.Or(f.Waiting, f.Cause())
 	if f.Wait != nil {
 		why = f.Wait.Why + "; " + f.Wait.Remedy
@@ -82,8 +82,14 @@ func outcomes(node string, f cluster.Fencing, blocked []cluster.Service) (texts 
 		}
 	}
 	wait := cmp.Or(f.Wait, &cluster.FencingWait{})
-	if wait.Alive && wait.KeptUntil != 0 && len(blocked) > 0 {
+	switch {
+	case !wait.Alive || len(blocked) == 0:
+	case wait.Ended:
+		texts = append(texts, "its services were stopped hard")
+	case wait.KeptUntil != 0:
 		texts = append(texts, "without a repair, its services are stopped hard at about "+cluster.Clock(wait.KeptUntil))
+	default:
+		texts = append(texts, "its services can be stopped hard at any time")
 	}
 	if len(timed) > 0 {
 		texts = append(texts, predicate(timed, "restarts", "restart")+" at about "+cluster.Clock(at))

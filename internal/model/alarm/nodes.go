@@ -36,6 +36,8 @@ func (l *lister) quorum() {
 		outcome := "this node has no quorum"
 		if l.KeptUntil != 0 {
 			outcome += "; its services are stopped hard at " + cluster.Clock(l.KeptUntil) + " unless quorum returns"
+		} else if l.EndedAt != 0 {
+			outcome += "; its services were stopped hard at " + cluster.Clock(l.EndedAt)
 		}
 		if a := l.add(NoQuorum, local.Name, outcome).because(why); why != "" {
 			a.Action = "No service starts on this node until it has quorum."
@@ -109,7 +111,8 @@ func (l *lister) quorumDevice() {
 		a.Action, a.Command = "Remove <quorumd>, or provide the disk. Until then, two_node applies and fencing decides a split.", "mkqdisk -L"
 		return
 	case !d.Voting:
-		add(DeviceOffline, title+" does not vote: "+d.Problem)
+		votesForOthers := !l.Quorate && d.Disk != nil && d.Disk.Rivalled
+		add(DeviceOffline, title+" does not vote: "+d.Problem).Explained = votesForOthers
 	case d.Problem != "":
 		add(DeviceFault, title+" has a fault: "+d.Problem)
 	}

@@ -22,8 +22,15 @@ func monitored(st *cluster.Status, s cluster.Service) bool {
 	return st.Quorate && st.Manager.Maintenance != cluster.InMaintenance && s.Flags&cluster.Frozen == 0
 }
 
-func (l *lister) waitsForFencing(s cluster.Service) bool {
-	return s.Incident != nil && s.Incident.Kind == cluster.IncidentBlocked && l.AwaitsFencing(s.LastOwner)
+// awaitedBy returns the node for whose fencing a service waits, or 0.
+func (l *lister) awaitedBy(s cluster.Service) cluster.NodeID {
+	switch {
+	case s.Incident == nil || s.Incident.Kind != cluster.IncidentBlocked:
+		return 0
+	case l.AwaitsFencing(s.LastOwner):
+		return s.LastOwner
+	}
+	return s.AwaitedNode // a quorum that has just formed knows no last owner
 }
 
 func (l *lister) addService(code Code, service, text string) *Alarm {
@@ -76,7 +83,7 @@ func (l *lister) incident(s cluster.Service) {
 		text = l.nodeName(f.Node) + " is about to be reset, because " + text
 	}
 	a := l.addService(OfIncident(s.Incident.Kind), s.Name, text)
-	a.Explained = l.waitsForFencing(s) || !l.Quorate && a.Code == ServiceBlocked || len(s.DuplicateOn) > 1
+	a.Explained = l.awaitedBy(s) != 0 || !l.Quorate && a.Code == ServiceBlocked || len(s.DuplicateOn) > 1
 	switch {
 	case a.Code == ServiceFailed:
 		a.Action = "It may still be running on " + l.nodeName(s.LastOwner) + ". Stop its remaining resources there. Then disable the service, and enable it again."

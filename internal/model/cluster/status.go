@@ -34,6 +34,8 @@ type Status struct {
 	Waiting string `json:"waiting,omitempty"`
 	// KeptUntil is when this node ends its services unless quorum returns, in seconds since the epoch, or 0.
 	KeptUntil int64 `json:"kept_until,omitempty"`
+	// EndedAt is when this node has done that, while it still has no quorum, or 0.
+	EndedAt int64 `json:"ended_at,omitempty"`
 	// OutageProblem says why a configured outage_timeout is not in effect on this node.
 	OutageProblem string `json:"outage_problem,omitempty"`
 	// LinksDown lists the cluster links over which this node cannot reach a node that it reaches otherwise.
@@ -174,6 +176,8 @@ type Service struct {
 	AwaitsCapacity bool `json:"awaits_room,omitempty"`
 	// Retrying is set while the cluster repeats the start of a service that is down.
 	Retrying bool `json:"retrying,omitempty"`
+	// AwaitedNode is set if the service waits only for the fencing of nodes. It is the last owner if that is one of them.
+	AwaitedNode NodeID `json:"awaited_node,omitempty"`
 	// RestartsAt is when the fencing that the service waits for is expected to end, in seconds since the epoch. It is 0 if
 	// that is uncertain, or if the service is Stranded.
 	RestartsAt int64 `json:"restarts_at,omitempty"`
@@ -249,6 +253,7 @@ type FencingWait struct {
 	FencedAt int64 `json:"fenced_at,omitempty"`
 	// KeptUntil is when the node ends its services if it is running, but stays cut off.
 	KeptUntil int64 `json:"kept_until,omitempty"`
+	Ended     bool  `json:"ended,omitempty"` // that time has passed
 }
 
 // Clock formats a time of the status as the time of day.

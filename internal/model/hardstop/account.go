@@ -122,7 +122,7 @@ func (e Event) Outcomes(style Style) (lines []string) {
 // Advice says where to look for the cause.
 func (e Event) Advice() string {
 	if e.OfHost() {
-		return "Check the restarted services, and look for the cause in the host's log (journalctl -b -1)."
+		return "Check the restarted services, and look for the cause in the host's log (journalctl -b -1, if it has rebooted)."
 	}
 	return "Check the guest's file systems, and look for the cause in the host's logs (journalctl -u cmand, /var/log/libvirt/qemu)."
 }

@@ -115,6 +115,20 @@ func (l *Ledger) LoseSight(at int64) (changed bool) {
 	return changed
 }
 
+// rejoinTime outlasts the write that records a member's return.
+const rejoinTime = 1000
+
+// Reopen prepares a stored ledger that its member has last written at `alive`. A member that was out of the quorum then may
+// have just returned, and the others know its guests as new runs.
+func (l *Ledger) Reopen(self cluster.NodeID, alive int64, wentDown bool) {
+	for _, r := range l.Runs {
+		if unseen := r.LostAt != 0 && !r.Over; unseen && wentDown && r.Node == self {
+			r.Seen = max(r.Seen, alive+rejoinTime)
+		}
+	}
+	l.LoseSight(alive)
+}
+
 // Revive begins a new run if a service runs again on the node where its run is over, before the cluster has noticed.
 func (l *Ledger) Revive(service string, node cluster.NodeID) (changed bool) {
 	r := l.Runs[service]

@@ -106,3 +106,14 @@ func TestCrashLoopDisplacesOnlyItself(t *testing.T) {
 		t.Errorf("the oldest crash is number %d; want %d", oldest.Since, maxStops-maxAlike)
 	}
 }
+
+// The host loses its power after it has rejoined, but before it has stored that.
+func TestPowerCutJustAfterARejoinIsOneStop(t *testing.T) {
+	own := Ledger{Runs: map[string]*Run{"vm:a": {Node: 2, Since: 1000, Seen: 2000, LostAt: 3000}}}
+	own.Reopen(2, 12_000, true)
+	down := own.End(Stop{Service: "vm:a", Node: 2, Cause: Cause{Kind: HostDown, At: 12_000}})
+	peer := Ledger{Stops: []Stop{{Service: "vm:a", Node: 2, Since: 12_020, Seen: 12_300, Cause: Cause{Kind: Fenced}}}}
+	if peer.Receive(down); len(peer.Stops) != 1 || peer.Stops[0].Kind != Fenced {
+		t.Errorf("the stops are %+v; want only the fencing", peer.Stops)
+	}
+}

@@ -131,7 +131,7 @@ func TestLateBMC(t *testing.T) {
 	p := defaultCluster(t, 2)
 	hung := time.Now()
 	p.setPorts(t, false, true, p.host2)
-	awaitMatch(t, p.host1, "its fence device reports it on, and it is fenced at", "clustat", "--check")
+	awaitMatch(t, p.host1, "at about .*: its fence device reports it on", "clustat", "--check")
 	for p.host2.On() && time.Since(hung) < witnessDeadline {
 		time.Sleep(time.Millisecond)
 	}
