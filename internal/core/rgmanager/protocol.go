@@ -12,18 +12,19 @@ const (
 
 // The features of protocol 16.
 const (
-	featureSettles      = 16 // a VM whose migration has an unknown result is searched for until it is found, and never failed
-	featureMethodOrder  = 16 // a round begins with the first fence method, and skips one that calls its running node off
-	featureSizes        = 16 // a <service> starts only where its devices have their full size
-	featureSickHosts    = 16 // a member with a silent libvirtd or an unwritable disk holds back only its own services
-	featureLeaverWaits  = 16 // a leaving node keeps its vote while a lost node may return
-	featureWriteProof   = 16 // the members prove a write before a disk move pauses its guest
-	featureFenceRetry   = 16 // a failed power method is repeated while fence_watchdog waits
-	featureDetours      = 16 // the history says when a migration has used another network
-	featureHostUUIDs    = 16 // the members compare the host UUIDs of their libvirtd
-	featureRebootOrder  = 16 // a rolling reboot shuts guests down in the reverse of their start order
-	featureServiceRetry = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
-	featurePowerUnknown = 16 // the wait for a lost node says why its fence devices have reported no state
+	featureSettles         = 16 // a VM whose migration has an unknown result is searched for until it is found, and never failed
+	featureMethodOrder     = 16 // a round begins with the first fence method, and skips one that calls its running node off
+	featureSizes           = 16 // a <service> starts only where its devices have their full size
+	featureSickHosts       = 16 // a member with a silent libvirtd or an unwritable disk holds back only its own services
+	featureLeaverWaits     = 16 // a leaving node keeps its vote while a lost node may return
+	featureWriteProof      = 16 // the members prove a write before a disk move pauses its guest
+	featureFenceRetry      = 16 // a failed power method is repeated while fence_watchdog waits
+	featureDetours         = 16 // the history says when a migration has used another network
+	featureHostUUIDs       = 16 // the members compare the host UUIDs of their libvirtd
+	featureRebootOrder     = 16 // a rolling reboot shuts guests down in the reverse of their start order
+	featureHolderContinues = 16 // a returning holder's later record wins unless another node has used the VM
+	featureServiceRetry    = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
+	featurePowerUnknown    = 16 // the wait for a lost node says why its fence devices have reported no state
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.

@@ -112,6 +112,12 @@ func (m *Manager) inUse(name string) bool {
 	return s != nil && (r.Branch.Term != 0 || s.Owner != 0 && r.Stored.Has(s.Owner))
 }
 
+// stayedOn reports whether no other node has started or edited a VM since node id did.
+func (m *Manager) stayedOn(name string, id cluster.NodeID) bool {
+	s := m.Services[name]
+	return m.protocol >= featureHolderContinues && s != nil && s.DefinedOn == id && len(s.MayRun.Without(id)) == 0
+}
+
 // reconcile compares a joining node's version of a VM record with the cluster's version. The cluster's
 // version wins if the current quorum has changed the record or runs the VM (see Manager.inUse). Otherwise
 // the later version wins.
@@ -120,8 +126,9 @@ func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.Recor
 	ours := r.Version
 	later := theirs.Compare(ours) > 0
 	missed := theirs.Compare(r.Branch.Base) > 0 && theirs.Term < r.Branch.Term
-	// The only node that had the cluster's version has replaced it with its successor, so nothing else is left.
-	continued := len(r.Stored) == 0 && ours.Holder == id && theirs.Holder == id && theirs.Generation > ours.Generation
+	// The holder has replaced the cluster's version with a successor, and nothing else is left or has been used since.
+	succeeds := ours.Holder == id && theirs.Holder == id && theirs.Generation > ours.Generation
+	continued := succeeds && (len(r.Stored) == 0 || m.stayedOn(name, id))
 	switch {
 	case numberedAlike(ours, theirs) && !m.inUse(name):
 		if ours.Holder == 0 {

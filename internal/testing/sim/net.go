@@ -229,7 +229,8 @@ func (s *Sim) form() {
 			h.apart = h.apart || h.lied != nil && slices.Contains(hosts, h.lied) && !slices.Contains(hosts, h)
 		}
 		apart := func(h *host) bool {
-			mustProve := s.set.waits && h.hangs > s.now
+			ownQuorum := h.ring != nil && h.ring.quorate && len(h.ring.ids()) == 1 // it continues there, and sees no new membership
+			mustProve := s.set.waits && h.hangs > s.now && !ownQuorum
 			return h.corosync && !slices.Contains(hosts, h) && !mustProve
 		}
 		if s.set.twoNode && slices.ContainsFunc(s.hosts, apart) {
