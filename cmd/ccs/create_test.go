@@ -74,6 +74,21 @@ func TestSetupOverwritesNothing(t *testing.T) {
 	r.wantSteps()
 }
 
+func TestSetupNamesAllLeftoversAtOnce(t *testing.T) {
+	r := newRack(t, map[string]string{"n1/cluster.conf": threeNodes, "n1/config/1": "x", "n1/authkey": "one",
+		"n2/cluster.conf": threeNodes, "n2/config/1": "x", "n2/authkey": "two"})
+	r.history, r.running["n2"] = []string{threeNodes}, true
+	r.want(1, "--setup b n1=b1 n2=b2 n3=b3"+login, "n1: it already has another", "n1: it has the state of an earlier cluster",
+		"n2: it already has another", "n2: its cmand is running", "n2: it has the state of an earlier cluster", "n2: its corosync key n2/authkey differs")
+	r.wantSteps()
+}
+
+// cmannotifyd and the package write these files before cmand has ever run.
+func TestSetupIgnoresFilesOfOtherPrograms(t *testing.T) {
+	r := newRack(t, map[string]string{"n1/messages.json": "{}", "n1/failed-scripts": "mail", "n2/corosync-masked": "x"})
+	r.want(0, "--setup a n1=b1 n2=b2 n3=b3"+login, "Cluster a is running")
+}
+
 func TestSetupRefusesBadCommandLines(t *testing.T) {
 	r := newRack(t, map[string]string{"three": "a\nb\nc\n", "blank": " x\n"})
 	for line, want := range map[string]string{

@@ -182,14 +182,13 @@ func (p *preflight) checkUnused(ctx context.Context, text string) (running []str
 	var firstKey keyState
 	for _, name := range p.reached() {
 		found := p.inspect(ctx, name, "")
-		switch {
-		case found.text != text && (found.text != "" || found.running):
-			p.add(name, "it already has another %s; add nodes to its cluster with ccs --joinnode, or move an unused file away", defaultFile)
-		case found.text == "" && found.hasRun:
-			p.add(name, "it has the state of an earlier cluster in %s; move that away", defaultStateDir)
-		case found.exists() && firstKey.exists() && found.keyPair != firstKey.keyPair:
+		if found.text != text {
+			p.addAll(name, found.leftovers())
+		}
+		if found.exists() && firstKey.exists() && found.keyPair != firstKey.keyPair {
 			p.add(name, "its corosync key %s differs from that of %s; remove both", found.file, firstKey.node)
-		case found.text == "":
+		}
+		if found.text == "" {
 			blank = append(blank, name)
 		}
 		if !firstKey.exists() {
@@ -203,6 +202,20 @@ func (p *preflight) checkUnused(ctx context.Context, text string) (running []str
 		p.add(blank[0], "the cluster already runs without it; use ccs --joinnode")
 	}
 	return running
+}
+
+// leftovers returns one problem for each part of another cluster that a host has.
+func (found present) leftovers() (problems []string) {
+	if found.text != "" {
+		problems = append(problems, "it already has another "+defaultFile+"; add nodes to its cluster with ccs --joinnode, or move an unused file away")
+	}
+	if found.running {
+		problems = append(problems, "its cmand is running; to give up its cluster, first run ccs --stopall, which stops all services")
+	}
+	if found.hasRun {
+		problems = append(problems, "it has the state of an earlier cluster in "+defaultStateDir+"; move that away if the cluster is unused, and keep it if a VM has a TPM")
+	}
+	return problems
 }
 
 // startNodes starts and enables cmand on nodes, and waits until `observer` sees them as members of a quorum. ctx
