@@ -36,7 +36,7 @@ func TestDemo(t *testing.T) {
 		story += lines.Text() + "\n"
 	}
 	t.Log(story)
-	login := regexp.MustCompile(`(?s)# ccs --setup .*# ccs_tool update .*# clusvcadm -M .*Critical: host2.*neither guest restarted.*both VMs restarted` +
+	login := regexp.MustCompile(`(?s)# ccs --setup .*# ccs_tool update .*# clusvcadm --migrate .*Critical: host2.*neither guest restarted.*both VMs restarted` +
 		`.*https://(127\.0\.0\.1:\d+)/.*User name: +(\S+)\nPassword: +(\S+)`).FindStringSubmatch(story)
 	if login == nil {
 		t.Fatal("the demo lacks a part")

@@ -109,8 +109,8 @@ func (s *story) awaitCounter(h *lab.Host, guest string) time.Duration {
 // migrate moves vm1 to host2 through cmand's SSH connection.
 func (s *story) migrate() {
 	s.narrate("Live-migrate vm1 to host2")
-	s.measured("clusvcadm -M", s.host2, func() time.Duration {
-		_, took := s.do(s.host1, "clusvcadm", "-M", "vm:vm1", "-m", s.host2.ClusterName())
+	s.measured("clusvcadm --migrate", s.host2, func() time.Duration {
+		_, took := s.do(s.host1, "clusvcadm", "--migrate", "vm:vm1", "-m", s.host2.ClusterName())
 		return took
 	})
 	s.do(s.host2, "clustat", "-s", "vm:vm1")
@@ -120,14 +120,14 @@ func (s *story) migrate() {
 // frozen meanwhile, so that the cluster does not interfere.
 func (s *story) compare() {
 	s.narrate("For comparison, freeze vm1 and migrate it to host1 and back with virsh")
-	s.do(s.host2, "clusvcadm", "-Z", "vm:vm1")
+	s.do(s.host2, "clusvcadm", "--freeze", "vm:vm1")
 	s.measured("virsh --p2p --tunnelled", s.host1, func() time.Duration {
 		_, took := s.do(s.host2, "virsh", "-q", "migrate", "--live", "--p2p", "--tunnelled", "vm1", "qemu+ssh://host1-cluster.example.com/system")
 		return took
 	})
 	// And back, so that the frozen service is where the cluster knows it.
 	s.do(s.host1, "virsh", "-q", "migrate", "--live", "--p2p", "--tunnelled", "vm1", "qemu+ssh://host2-cluster.example.com/system")
-	s.do(s.host2, "clusvcadm", "-U", "vm:vm1")
+	s.do(s.host2, "clusvcadm", "--unfreeze", "vm:vm1")
 }
 
 // measured runs a migration of vm1 to a host and prints its figures.
@@ -220,9 +220,9 @@ func (s *story) pullCable() {
 	s.took("host2 was back after %s; neither guest restarted or moved, and none was silent for more than %s", round(took), round(pause))
 }
 
-// die cuts host2's power under both VMs.
+// die switches host2 off under both VMs.
 func (s *story) die() {
-	s.narrate("Cut the power to host2 while it runs both VMs")
+	s.narrate("Switch host2 off while it runs both VMs; its BMC keeps its power and says so, unlike after a pulled cord")
 	cut := time.Now()
 	s.check(s.host2.PowerOff())
 	started := s.await("both VMs are started on host1", 90*time.Second, func() bool {
@@ -241,7 +241,7 @@ func (s *story) die() {
 	s.awaitCounter(s.host1, "vm2")
 	s.awaitHealth()
 	s.clustat(s.host1)
-	s.took("the cluster fully recovered %s after the power cut", round(time.Since(cut)))
+	s.took("the cluster fully recovered %s after host2 went off", round(time.Since(cut)))
 }
 
 // startedSince reports whether host1 started the guest after that time.
