@@ -54,7 +54,7 @@ Options of --setup, --joinnode, --addbmc, --change and --setwitness:
                                the witness of a new pair; default: a shared mount
 
 Examples:
-      ccs --setup alpha node1=10.0.0.1 node2=10.0.0.2 --bmc-user fence
+      ccs --setup alpha node1=node1-bmc node2=node2-bmc --bmc-user fence
       ccs --setup trial node1 node2 node3 --no-bmc
       ccs --addvm web --activate
       ccs --change vm:web recovery=relocate

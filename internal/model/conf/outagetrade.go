@@ -10,7 +10,7 @@ import (
 )
 
 // ChangeOutageTimeout is the command that changes outage_timeout.
-const ChangeOutageTimeout = "ccs --change rm outage_timeout=SECONDS --activate"
+const ChangeOutageTimeout = "ccs --change rm outage_timeout=SECONDS"
 
 // WatchdogFailover returns the time from a node's loss of power until fence_watchdog succeeds, if its watchdog device
 // has the configured timeout.
