@@ -161,7 +161,7 @@ func TestLinks(t *testing.T) {
 }
 
 // anchors are the names that a page's headings get: lower case, blanks as
-// hyphens, without punctuation.
+// hyphens, without punctuation. The headings of a man page state their names.
 func anchors(t *testing.T, page string) []string {
 	t.Helper()
 	markdown, err := os.ReadFile(page)
@@ -172,6 +172,9 @@ func anchors(t *testing.T, page string) []string {
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(markdown), -1) {
 		name := regexp.MustCompile(`[^\p{L}\p{N} _-]`).ReplaceAllString(strings.ToLower(m[1]), "")
 		all = append(all, strings.ReplaceAll(name, " ", "-"))
+	}
+	for _, m := range regexp.MustCompile(`<h\d id="([^"]*)"`).FindAllStringSubmatch(string(markdown), -1) {
+		all = append(all, m[1])
 	}
 	return all
 }
