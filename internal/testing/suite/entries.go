@@ -56,6 +56,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("vm multipath", "bookworm", "-watchdog "+documents+"writer.md "+documents+"multipath.md"),
 		previousReleaseEntry("container upgrade", "-watchdog", "upgrade.md"),
 		previousReleaseEntry("container rollback", "", "rollback.md"),
+		stockEntry("container running guests", "bookworm", "-containers -watchdog -volumes=witness,web,db "+documents+"writer.md "+documents+"running.md"),
 		manualEntry("container production", "production.md"),
 		manualEntry("container tasks", "tasks.md"),
 		stockEntry("vm tutorial trixie", "trixie", tutorial),

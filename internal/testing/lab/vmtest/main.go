@@ -110,8 +110,9 @@ func (r *reader) powerOn(ctx context.Context) error {
 	return nil
 }
 
-// power operates the switch: `off HOST`, `on`, or `wait` until all hosts have turned themselves off. `unplug HOST`
-// also cuts the power of the BMC, until `on`. `reinstall HOST` is `off`, and gives a container a new system disk.
+// power operates the switch: `off HOST`, `on`, or `wait` until all hosts have turned themselves off. `wait HOST` waits
+// for one. `unplug HOST` also cuts the power of the BMC, until `on`. `reinstall HOST` is `off`, and gives a
+// container a new system disk.
 func (r *reader) power(ctx context.Context, command string) error {
 	if name, ok := strings.CutPrefix(command, "off "); ok {
 		return r.lab.Host(name).PowerOff()
@@ -122,6 +123,9 @@ func (r *reader) power(ctx context.Context, command string) error {
 	}
 	if name, ok := strings.CutPrefix(command, "reinstall "); ok {
 		return r.lab.Host(name).WipeContainer()
+	}
+	if name, ok := strings.CutPrefix(command, "wait "); ok {
+		return r.lab.Host(name).AwaitHalt(ctx)
 	}
 	switch command {
 	case "on":
