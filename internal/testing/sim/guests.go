@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -203,6 +204,13 @@ func (s *Sim) checkGuestTask(h *host, action rgmanager.Action) (after func()) {
 		return func() {
 			if destroyed := a.IfHung && h.Runs[a.Service] != r; destroyed && (r.Inside != simhost.Panicked || s.recent(r.InsideSince)) {
 				s.fail("I20", "%s is destroyed on node %d as hung, but has been %q for %d ms", a.Service, h.ID, r.Inside, s.now-r.InsideSince)
+			}
+		}
+	case local.DiskStep:
+		image := h.ImageOf(a.Service)
+		return func() {
+			if h.ImageOf(a.Service) != image { // the checks follow a record by its TPM state
+				h.WriteTPM(a.Service)
 			}
 		}
 	case rgmanager.Control:

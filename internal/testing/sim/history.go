@@ -132,8 +132,9 @@ func (h *host) noteWitnessed(began time.Duration) {
 		return o.proc != nil && (o.proc.stalledUntil > h.s.now || slices.ContainsFunc(o.proc.tasks, writes) || o.How("store", "") != simhost.Works)
 	}
 	// The stamp has only what all members have confirmed. A late confirmation, or the departure of its sender, also
-	// needs a ring and a stored epoch. A stalled cmand tells qdiskd nothing.
-	late := slices.ContainsFunc(h.s.hosts, storesLate)
+	// needs a ring and a stored epoch. A cmand that is stalled or has no quorum tells qdiskd nothing.
+	quorate := func(o *host) bool { return o.proc != nil && o.proc.hasQuorum() }
+	late := slices.ContainsFunc(h.s.hosts, storesLate) || !slices.ContainsFunc(h.s.hosts, quorate)
 	for i := range h.s.unwitnessed {
 		if a := &h.s.unwitnessed[i]; late || a.late && slices.ContainsFunc(h.s.hosts, (*host).withholdsEvents) {
 			a.at, a.late = h.s.uptime(), true
