@@ -443,24 +443,36 @@ func TestPathFailover(t *testing.T) {
 	}
 }
 
-// A node that thaws after its peer has run alone must lose quorum, so that cmand compares the epochs.
+// A node that thaws after its peer has run alone must lose quorum, so that cmand compares the epochs. That also
+// holds if its qdiskd had not yet read the disk.
 func TestMissedEpoch(t *testing.T) {
-	w := newWorld(t, 2, func(q *conf.QuorumDisk) { q.VoteTimeout = 6 * token })
-	w.node(1).frozen = true
-	w.run(token)
-	w.ring(2)
-	w.run(token)
-	w.node(2).RaiseEpochStamp(cluster.EpochStamp{Epoch: 5})
-	w.node(2).SetScore(w.now, Score{Known: true}) // withdraws, like a shutdown
-	w.run(2 * time.Second)
-	w.node(2).frozen, w.node(1).frozen = true, false
-	w.run(2 * time.Second)
-	w.ring(1)
-	if w.run(token / 2); w.voters().Has(1) || !w.node(1).interrupted {
-		t.Errorf("node 1 kept the votes: %q", w.node(1).problem())
-	}
-	if w.run(token); !w.voters().Has(1) {
-		t.Errorf("node 1 cannot read the epoch as a voter: %q", w.node(1).problem())
+	for name, restarted := range map[string]bool{"later read": false, "first read": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 2, func(q *conf.QuorumDisk) { q.VoteTimeout = 6 * token })
+			if restarted {
+				w.restart(1)
+			}
+			n := w.node(1)
+			n.RaiseEpochStamp(cluster.EpochStamp{Epoch: 4})
+			n.SetQuorateIn(n.ring.Seq)
+			n.frozen = true
+			w.run(token)
+			w.ring(2)
+			w.run(token)
+			w.node(2).RaiseEpochStamp(cluster.EpochStamp{Epoch: 5})
+			w.node(2).SetScore(w.now, Score{Known: true}) // withdraws, like a shutdown
+			w.run(2 * time.Second)
+			w.node(2).frozen, n.frozen = true, false
+			w.run(2 * time.Second)
+			w.ring(1)
+			if w.run(token / 2); w.voters().Has(1) || !n.interrupted {
+				t.Errorf("node 1 kept the votes: %q", n.problem())
+			}
+			n.SetQuorateIn(0)
+			if w.run(token); !w.voters().Has(1) {
+				t.Errorf("node 1 cannot read the epoch as a voter: %q", n.problem())
+			}
+		})
 	}
 }
 

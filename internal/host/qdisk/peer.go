@@ -23,6 +23,8 @@ type peer struct {
 // observe updates e.peers from a read of the disk, and returns the running nodes that have just gone down.
 func (e *Election) observe(c Cycle) (down Set) {
 	first := e.noticeCopy(c.Read.Identity) || !e.started
+	// Before the first read, only a cmand that has quorum can have told this node its own epoch.
+	knowsEpoch := e.started || e.quorateIn != 0 && e.epochStamp.Epoch != 0
 	for id := cluster.NodeID(1); id <= Slots; id++ {
 		p, b, err := &e.peers[id], &c.Read.Blocks[id], c.Read.Corrupt[id]
 		if unused := !e.nodes.Has(id) && b.Format == 0; unused {
@@ -44,7 +46,7 @@ func (e *Election) observe(c Cycle) (down Set) {
 			apart := !b.Ring.Members.Has(e.set.Local) || e.quorumPredates(b.Ring.Seq)
 			if b.Ring == e.ring && !apart {
 				e.ahead &^= SetOf(id)
-			} else if e.started && b.Epoch > e.epochStamp.Epoch && apart {
+			} else if knowsEpoch && b.Epoch > e.epochStamp.Epoch && apart {
 				e.ahead |= SetOf(id)
 			}
 			e.RaiseEpochStamp(b.epochStamp())
