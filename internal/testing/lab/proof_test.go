@@ -74,7 +74,7 @@ func TestFencingSlips(t *testing.T) {
 	must(t, host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
 	s.watches["vm1"] = s.Watch("vm1")
 	run(t, host1, "virsh", "start", "vm1")
-	awaitCheck(t, host1, "not in cluster.conf: vm1")
+	awaitCheck(t, host1, "vm1 would not fail over: running, but not in cluster.conf")
 	wantOutput(t, host1, OnTerminal("ccs --addvm vm1 --activate"), "adopted without a restart")
 	eventually(t, vmDeadline, "vm1 counts", counts(t, s.ownerOf(t, "vm:vm1"), "vm1"))
 	wantOutput(t, host1, "fence_check --prove "+host2.ClusterName(), "nothing was fenced: vm:vm1 is not disabled")
