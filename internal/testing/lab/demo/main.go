@@ -89,9 +89,9 @@ func (t *terminal) do(h *lab.Host, argv ...string) (string, time.Duration) {
 	return t.doAs(h, strings.Join(argv, " "), argv...)
 }
 
-// clustat runs that command on a terminal, where it also shows the alarms.
+// clustat runs that command from an interactive shell on a terminal, where it also shows the alarms.
 func (t *terminal) clustat(h *lab.Host) {
-	t.doAs(h, "clustat", "script", "--quiet", "--return", "--command", "clustat", "/dev/null")
+	t.doAs(h, "clustat", "script", "--quiet", "--return", "--command", "sh -ic 'clustat; exit $?'", "/dev/null")
 }
 
 // doAs is do with the command line that is shown.
