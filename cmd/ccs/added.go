@@ -103,13 +103,7 @@ func (a addition) alarms(f alarm.Facts) (text string) {
 			continue
 		}
 		level := found.Severity.String()
-		text += fmt.Sprintf("%s%s: %s.\n", strings.ToUpper(level[:1]), level[1:], found.Text)
-		if found.Action != "" {
-			text += "  " + found.Action + "\n"
-		}
-		if found.Command != "" {
-			text += "  # " + found.Command + "\n"
-		}
+		text += fmt.Sprintf("%s%s: %s.\n%s", strings.ToUpper(level[:1]), level[1:], found.Text, found.Advice())
 	}
 	return text
 }

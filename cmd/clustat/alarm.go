@@ -102,18 +102,12 @@ func details(st *cluster.Status, a alarm.Alarm) []string {
 }
 
 // advice returns the lines that say what to do about an alarm.
-func advice(st *cluster.Status, a alarm.Alarm) (lines string) {
+func advice(st *cluster.Status, a alarm.Alarm) string {
 	if a.Planned() && (st.Reboot.Open() || st.Manager.Stopping) {
 		return "" // the line about the plan explains it
 	}
 	if f := fencingOf(st, a); f != nil && f.Running {
 		a.Action = "" // the node must stay on, and fence_ack_manual is refused
 	}
-	if a.Action != "" {
-		lines = "  " + a.Action + "\n"
-	}
-	if a.Command != "" {
-		lines += "  # " + a.Command + "\n"
-	}
-	return lines
+	return a.Advice()
 }

@@ -47,6 +47,17 @@ func Key(code Code, subject string) string { return string(code) + " " + subject
 // Outcome returns Text without Cause.
 func (a Alarm) Outcome() string { return strings.TrimSuffix(a.Text, ": "+a.Cause) }
 
+// Advice returns Action and Command as the indented lines that follow the text on a terminal.
+func (a Alarm) Advice() (lines string) {
+	if a.Action != "" {
+		lines = "  " + a.Action + "\n"
+	}
+	if a.Command != "" {
+		lines += "  # " + a.Command + "\n"
+	}
+	return lines
+}
+
 // because appends a cause, which may be empty, to the text.
 func (a *Alarm) because(cause string) *Alarm {
 	if a.Cause = strings.TrimSuffix(cause, "."); cause != "" {
