@@ -248,7 +248,8 @@ func (w *World) repeatView() {
 	}
 	w.left, w.unclean = nil, false
 	for _, id := range w.up {
-		member := rgmanager.Member{Node: id, BootID: fmt.Sprint(w.hosts.Host(id).Boots)}
+		// No scenario restores a node, so each has the newest serial.
+		member := rgmanager.Member{Node: id, BootID: fmt.Sprint(w.hosts.Host(id).Boots), Serial: w.m.RevisionToStore().Serial}
 		if !w.started.Has(id) {
 			member.Incarnation = w.m.Incarnation(id)
 		}

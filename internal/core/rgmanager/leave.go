@@ -260,6 +260,15 @@ func unmanaged(s *service) bool {
 	return s.Frozen || s.Job == nil && (s.State == cluster.Failed || s.State == cluster.Disabled)
 }
 
+// exitsBeside returns the nodes whose cmand may exit at any moment and leave a service running. If a request made the
+// service managed again, that exit would count as a failure, and the node would be fenced.
+func (m *Manager) exitsBeside(s *service) cluster.NodeIDs {
+	if m.protocol < featureExitSettled {
+		return nil
+	}
+	return filter(s.MayRun, m.Released)
+}
+
 // busy reports whether a node may still be running a service that its planned stop must remove.
 func (m *Manager) busy(id cluster.NodeID) bool {
 	return slices.ContainsFunc(m.order, func(s *service) bool { return m.mustStop(s, id) })

@@ -25,6 +25,8 @@ const (
 	featureHolderContinues = 16 // a returning holder's later record wins unless another node has used the VM
 	featureServiceRetry    = 16 // a <service> without an exclusive disk is retried, and one that cannot move restarts in place
 	featurePowerUnknown    = 16 // the wait for a lost node says why its fence devices have reported no state
+	featureExitSettled     = 16 // no request changes a service that an exiting cmand leaves behind
+	featureBlankJoin       = 16 // a node that rejoins without what it had stored is no source of state
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.

@@ -98,6 +98,10 @@ func (m *Manager) request(r Request) {
 // accept returns the job for a request. If the request needs no job or is refused, accept answers it and
 // returns nil.
 func (m *Manager) accept(r Request, s *service) *job {
+	if exiting := m.exitsBeside(s); len(exiting) > 0 {
+		m.replyNow(&r, cluster.TryAgain, s.Owner, reason.New(whyNodeLeaving, m.names(exiting)).String())
+		return nil
+	}
 	j, result := m.plan(r, s)
 	if j != nil && m.Locked && j.starts() {
 		j, result = nil, cluster.TryAgain // refuse the request before the service is stopped

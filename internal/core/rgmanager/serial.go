@@ -64,18 +64,25 @@ func (m *Manager) stampUnconfirmedSerial(left cluster.NodeIDs) {
 	}
 }
 
-// markRestored finds the members of a forming quorum that have lost what the stamp says they had stored. They are
-// no source of state until they have received it again, so they do not continue if the others fail first.
+// markRestored finds the members of a forming quorum that have lost what the stamp says they had stored.
 func (m *Manager) markRestored() {
 	for id, n := range m.allNodes {
 		behind := max(n.Brought, n.Stored.Serial) < m.Stale.DiskSerial
-		if n.isMember() && behind && m.Roster.Of(id) == epoch.Complete {
-			n.Restored, m.Roster = true, m.Roster.Rejoining(id)
+		if n.isMember() && behind {
+			m.distrust(id)
 		}
 	}
 }
 
-// Restored reports whether a member was behind the stamp when it formed its quorum.
+// distrust handles a member that has lost stored state. It is no source of state until it has received that again,
+// so it does not continue if the others fail first.
+func (m *Manager) distrust(id cluster.NodeID) {
+	if m.Roster.Of(id) == epoch.Complete {
+		m.node(id).Restored, m.Roster = true, m.Roster.Rejoining(id)
+	}
+}
+
+// Restored reports whether a member has joined without state that the roster says it had stored.
 func (m *Manager) Restored(id cluster.NodeID) bool { return m.node(id).Restored }
 
 // syncedSerial returns the highest serial of a member that was not still joining. A joining node can have the newest
