@@ -364,7 +364,8 @@ var exemptions = []exemption{
 			restored := func(id cluster.NodeID) bool {
 				return s.host(id).diskReplaced && (!s.set.hasWitness() || s.witnessOutdated())
 			}
-			awaitedStamp := s.set.hasWitness() && c.host != nil && c.host.disarmed // as maintenance mode does
+			// Maintenance mode waits for the stamp, unless the witness has failed.
+			awaitedStamp := s.set.hasWitness() && c.host != nil && c.host.disarmed && !c.host.unwitnessed
 			return !awaitedStamp && (until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored))
 		},
 	}, {

@@ -53,6 +53,7 @@ type host struct {
 	disarmed      bool     // by maintenance mode, since its boot
 	leftIsolated  bool     // in maintenance mode
 	leftUnheard   bool     // see process.leavesUnheard
+	unwitnessed   bool     // the witness hung on all hosts when disarmed last changed
 	switchedAt    int64    // when disarmed last changed
 	unfenced      bool     // since its boot, as it remembers
 	deceived      bool     // an agent said so, and it is not

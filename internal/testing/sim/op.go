@@ -212,6 +212,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 	case local.Persist:
 		if a.Watchdog != "" {
 			h.disarmed, h.switchedAt = a.Watchdog == rgmanager.Disarmed, h.s.now
+			h.unwitnessed = !slices.ContainsFunc(h.s.hosts, func(o *host) bool { return o.witness.stalledUntil <= h.s.now })
 			h.s.checkPromise()
 		}
 		if a.Latest() != 0 && h.How("epoch", "") != simhost.Works || a.Config != "" && h.How("store", "") != simhost.Works {
