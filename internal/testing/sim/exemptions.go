@@ -513,6 +513,13 @@ var exemptions = []exemption{
 		ends:    "when the peer's cmand starts again",
 		applies: func(s *Sim, c subject) bool { return !s.planned.promised && c.host.unguarded() && c.host.leftUnheard },
 	}, {
+		name: "frozen-service-at-shutdown", from: []check{i17Destroyed},
+		reason: "As in RHCS, cmand does not stop a frozen <service>. The shutdown of its host ends its processes.",
+		ends:   "when the service is unfrozen, or the host is off",
+		applies: func(s *Sim, c subject) bool {
+			return c.host.shutdown && !isVM(c.service) && s.requests.mayHold(c.service, cluster.Freeze)
+		},
+	}, {
 		name: "stalled-fencer", from: []check{i20Harm},
 		reason: "A cmand that wakes from a stall finishes its wait for the watchdog of a node that has rejoined. The wait switches nothing off.",
 		ends:   "60 s after the stall",

@@ -83,9 +83,7 @@ func (s *Sim) checkDestroyed(h *host, service, how string) {
 	}
 	s.checkOutlasted(h, service+" is destroyed: "+how)
 	s.checkSpared(h, service+" is destroyed: "+how)
-	// I11 forbids the stop of a frozen <service>, so the host's own shutdown ends its processes.
-	leftToHost := h.shutdown && !isVM(service) && s.requests.mayHold(service, cluster.Freeze)
-	if s.violated(i17Destroyed, subject{host: h}, !s.hasFault(h) && !leftToHost) {
+	if s.violated(i17Destroyed, subject{host: h, service: service}, !s.hasFault(h)) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
 	}
 	s.checkHarm(subject{host: h, service: service}, how)
