@@ -54,7 +54,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	wentBack := !local.Running && !role.OnlySource && k.Store.lost(name, role.Version) && !k.isInstalled(svc, local, role.Version)
 	switch {
 	case role.Holder && !wentBack && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
-		located = k.learnStorage(ctx, svc, &local)
+		located = k.learnStorage(ctx, svc, &local) && !local.awaitsWrites()
 		change, err = k.capture(ctx, svc, role, local, base, stored)
 		if role.Version.Holder == k.Store.local {
 			k.Store.extendBasis(ctx, name, generationOf(role.Version))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"fangnetz/internal/model/conf"
@@ -21,6 +22,8 @@ type Share struct {
 	// Changed is a ctime that the image has had, in Unix milliseconds on the server's clock. No user can set a ctime, and
 	// each write advances it.
 	Changed int64 `json:",omitempty"`
+	// Early is set while Changed may be too early to tell the image from the copy on its former share.
+	Early bool `json:",omitempty"`
 }
 
 // replicaSkew allows for the clocks and caches of the servers of one replicated file system.
@@ -88,16 +91,30 @@ func (p ImageStorage) following(found ImageStorage, running, sawFullSize bool) I
 	if found.Size != 0 && (running || sawFullSize) {
 		p.Size = found.Size
 	}
-	// The time is taken once, so that the record does not change with each write. A stopped VM has not used a new share yet.
-	sameImage := p.Share.Source == found.Share.Source && p.Share.Inode == found.Share.Inode
-	switch {
-	case sameImage && p.Share.Changed != 0:
-	case running:
-		p.Share = found.Share
-	case p.Share.Source != "":
-		p.Share, p.Share.Changed = found.Share, 0
-	}
+	p.Share = p.Share.following(found.Share, running)
 	return p
+}
+
+// following takes the time once, so that the record does not change with each write. A stopped VM has not used a new
+// share yet. If the inode does not reveal the former share, the time is taken again when it has left that copy behind.
+func (s Share) following(found Share, running bool) Share {
+	timed := s.Source == found.Source && s.Inode == found.Inode && s.Changed != 0
+	early := s.Early || s.isElsewhere(found) && !s.isOtherFile(found)
+	switch {
+	case timed && s.Early && s.Changed+replicaSkew.Milliseconds() < found.Changed:
+		return found
+	case timed, !running && s.Source == "":
+		return s
+	case !running:
+		found.Changed = 0
+	}
+	found.Early = early && found.Source != ""
+	return found
+}
+
+// awaitsWrites reports whether a later write of the guest would change the record.
+func (l Local) awaitsWrites() bool {
+	return l.Running && slices.ContainsFunc(l.Disks, func(d Disk) bool { return l.Storage[d.Source].Share.Early })
 }
 
 // sizeSeen says that this node has seen a device at a size.

@@ -66,6 +66,33 @@ func TestRecordFollowsItsHolder(t *testing.T) {
 	}
 }
 
+// A replicated volume keeps the inode and the ctime, so only the guest's later writes reveal the former share.
+func TestFormerShareWithTheSameInode(t *testing.T) {
+	old := image("old:/vm", 1, 5000)
+	local := Local{Record: Record{Disks: []Disk{{Source: "/i"}}, Storage: StorageMap{"/i": old}}}
+	for _, step := range []struct {
+		running         bool
+		changed, want   int64
+		awaits, refused bool
+	}{
+		{running: false, changed: 5000},
+		{running: true, changed: 5000, want: 5000, awaits: true},
+		{running: true, changed: 65_000, want: 5000, awaits: true},
+		{running: true, changed: 65_001, want: 65_001, refused: true},
+		{running: true, changed: 900_000, want: 65_001, refused: true},
+	} {
+		local.Running = step.running
+		local.Storage["/i"] = local.Storage["/i"].following(image("new:/vm", 1, step.changed), step.running, false)
+		share, refused := local.Storage["/i"].Share, errors.As(local.Storage.Check("/i", old), new(OtherShare))
+		if share.Changed != step.want || refused != step.refused || local.awaitsWrites() != step.awaits {
+			t.Fatalf("%+v: the record has %+v, and refuses the former share: %v", step, share, refused)
+		}
+		if err := local.Storage.Check("/i", image("alias:/vm", 1, step.changed)); err != nil {
+			t.Fatalf("%+v: another address of the new share: %v", step, err)
+		}
+	}
+}
+
 func TestOnlyAWitnessedShrinkCounts(t *testing.T) {
 	k, host, _ := newKeeper(t, Record{})
 	storage := StorageMap{"/lun": lun(2)}
