@@ -17,7 +17,8 @@ import (
 func (c *Core) defers(e Effect) bool {
 	switch e := e.(type) {
 	case Send:
-		return e.event && c.persisting > 0
+		overtakes := e.relays && c.waitedLong(e) // a joining node could otherwise never continue without this one
+		return e.event && c.persisting > 0 && !overtakes
 	case rgmanager.Reply:
 		return c.persisting > 0
 	case Cancel:
@@ -57,11 +58,15 @@ func (c *Core) releaseDeferred() {
 // restamped gives a message that has waited for long the current time. Cluster time would otherwise pass again through
 // the whole wait.
 func (c *Core) restamped(s Send) Send {
-	if m := s.message; m != nil && m.Beat != 0 && c.timestamp()-m.Beat > bypassDelay.Milliseconds() {
-		m.Beat = c.timestamp()
-		s.Data = c.encode(*m)
+	if c.waitedLong(s) {
+		s.message.Beat = c.timestamp()
+		s.Data, s.event = c.encode(*s.message), false // it does not wait a second time
 	}
 	return s
+}
+
+func (c *Core) waitedLong(s Send) bool {
+	return s.message != nil && s.message.Beat != 0 && c.timestamp()-s.message.Beat > bypassDelay.Milliseconds()
 }
 
 func (c *Core) isDeferred(t *Task) bool { return slices.Contains(c.deferred, Effect(t)) }

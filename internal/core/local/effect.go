@@ -16,6 +16,7 @@ type (
 	Send struct {
 		Data    []byte
 		event   bool             // Data is a manager event or an Unreplicated; both wait for pending state writes (Core.defers)
+		relays  bool             // the event only passes VM records on, so it waits for at most bypassDelay
 		message *replica.Message // from which Data was encoded; may be nil
 	}
 	// Applied reports an event that the manager has applied.

@@ -50,6 +50,14 @@ func (c *Core) multicast(ev rgmanager.Event) bool {
 		return false
 	}
 	m.Beat = c.timestamp()
-	c.send(m)
+	if data := c.encode(m); data != nil {
+		c.emit(Send{Data: data, event: true, relays: onlyRelays(ev), message: &m})
+	}
 	return true
+}
+
+// onlyRelays reports whether an event carries VM records for other members, and says nothing about this node's disk.
+func onlyRelays(ev rgmanager.Event) bool {
+	r, _ := ev.(rgmanager.RecordsReported)
+	return len(r.Sent) > 0 && len(r.Stored)+len(r.Missing) == 0
 }
