@@ -358,7 +358,7 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "setting-outside-majority", from: []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i26Armed, ruleMaintenance},
-		reason: "As with restored-majority: a restored node completes a majority of voters that lack the newest settings or cluster.conf. A witness lacks them if it has hung.",
+		reason: "As with restored-majority: a restored node completes a majority of voters that lack the newest settings or cluster.conf, or outlives its two_node peer. A witness lacks them if it has hung.",
 		ends:   whenWhole,
 		applies: func(s *Sim, c subject) bool {
 			restored := func(id cluster.NodeID) bool {

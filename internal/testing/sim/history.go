@@ -314,7 +314,8 @@ func (s *Sim) noteRestoredMajority(m *rgmanager.Manager, v rgmanager.View) {
 		newer := h.disk.intent.Revision.Compare(v.Intent.Revision) > 0 || versionOf(h.disk.conf) > m.Conf().Version
 		return newer && !isMember(m, h.ID)
 	}
-	if (!m.Conf().DisjointQuorums() || s.witnessOutdated()) && slices.ContainsFunc(s.hosts, restored) && slices.ContainsFunc(s.hosts, hasNewer) {
+	untraceable := !m.Conf().DisjointQuorums() || s.witnessOutdated() || s.set.twoNode && s.set.file != ""
+	if untraceable && slices.ContainsFunc(s.hosts, restored) && slices.ContainsFunc(s.hosts, hasNewer) {
 		s.disturb(restoredMajority)
 	}
 }
