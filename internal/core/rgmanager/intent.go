@@ -121,7 +121,7 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 		})
 	}
 	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
-	m.Unwatched = maps.Clone(i.Unwatched)
+	m.restoreUnwatched(i.Unwatched)
 	m.Watchdogs, m.OutageLimits = maps.Clone(i.Watchdogs), maps.Clone(i.OutageLimits)
 	m.restoreRolling(i.Rolling, coldStart)
 	for id, n := range m.Nodes {

@@ -27,6 +27,7 @@ const (
 	featurePowerUnknown    = 16 // the wait for a lost node says why its fence devices have reported no state
 	featureExitSettled     = 16 // no request changes a service that an exiting cmand leaves behind
 	featureBlankJoin       = 16 // a node that rejoins without what it had stored is no source of state
+	featureMarkedVersion   = 16 // a new quorum knows the version in the mark of an unwatched record
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.

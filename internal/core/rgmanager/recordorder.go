@@ -85,9 +85,10 @@ func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 
 // awaitsAbsentRecord reports whether a member must not yet publish what its libvirt has of a stopped VM. A majority
 // cannot detect its own restore, so that state could win against the newer record of a node that is still booting.
-// The VM waits for that node or its fencing anyway.
+// So could the state of a node that the roster lists as joining. The VM waits for the absent node or its fencing anyway.
 func (m *Manager) awaitsAbsentRecord(s *service, id cluster.NodeID) bool {
-	if s.State != cluster.Uninitialized || m.conf.DisjointQuorums() {
+	unsynced := m.protocol >= featureBlankJoin && m.Roster.Of(id) == epoch.Joining
+	if proven := m.conf.DisjointQuorums() && !unsynced; proven || s.State != cluster.Uninitialized {
 		return false
 	}
 	runsHere := m.node(id).hasReported() && s.MayRun.Has(id)

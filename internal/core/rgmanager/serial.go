@@ -64,14 +64,49 @@ func (m *Manager) stampUnconfirmedSerial(left cluster.NodeIDs) {
 	}
 }
 
-// markRestored finds the members of a forming quorum that have lost what the stamp says they had stored.
+// serial returns the highest serial that a member is known to have on its disk.
+func (n *node) serial() Time { return max(n.Brought, n.Stored.Serial) }
+
+// markRestored finds the members of a forming quorum that have lost what the stamp says they had stored. If the stamp
+// is unreadable, the newest complete member takes its place.
 func (m *Manager) markRestored() {
-	for id, n := range m.allNodes {
-		behind := max(n.Brought, n.Stored.Serial) < m.Stale.DiskSerial
-		if n.isMember() && behind {
+	members, required := m.nodesWhere((*node).isMember), m.Stale.DiskSerial
+	unstamped := m.protocol >= featureBlankJoin && m.Stale.Unreadable
+	for _, id := range members {
+		if unstamped && m.Roster.Of(id) == epoch.Complete {
+			required = max(required, m.node(id).serial())
+		}
+	}
+	for _, id := range members {
+		if m.node(id).serial() < required {
 			m.distrust(id)
 		}
 	}
+}
+
+// rejoinBlank returns the nodes that join with a view, and lack a serial that they had confirmed. The roster still
+// counts them as complete, because no view of this quorum has shown them offline.
+func (m *Manager) rejoinBlank(ev View) (blank cluster.NodeIDs) {
+	for _, member := range ev.Members {
+		if m.protocol < featureBlankJoin || m.Roster.Of(member.Node) != epoch.Complete {
+			continue
+		}
+		n := m.node(member.Node)
+		if joins := !n.isMember() || member.Incarnation != n.Incarnation; joins && member.Serial < n.Stored.Serial {
+			blank = blank.With(member.Node)
+		}
+	}
+	return blank
+}
+
+// lostItsSources reports whether a quorum must end, because each node that had received the state is offline or blank,
+// and the members cannot prove that theirs is current.
+func (m *Manager) lostItsSources(latest uint64, blank cluster.NodeIDs) bool {
+	v := m.epochView()
+	for i, n := range v.Nodes {
+		v.Nodes[i].Online = n.Online && !blank.Has(n.ID)
+	}
+	return m.Tracker.LostSyncedNodes(v) && m.mayBeStale(latest, len(blank) > 0)
 }
 
 // distrust handles a member that has lost stored state. It is no source of state until it has received that again,
@@ -90,7 +125,7 @@ func (m *Manager) Restored(id cluster.NodeID) bool { return m.node(id).Restored 
 // not store what it had. Beside a reinstalled member, that node proves nothing, because the complete copy is gone.
 func (m *Manager) syncedSerial() Time {
 	var serials []Time
-	blank := func(n *node) bool { return n.isMember() && max(n.Brought, n.Stored.Serial) == 0 }
+	blank := func(n *node) bool { return n.isMember() && n.serial() == 0 }
 	reinstalled := m.anyNode(blank)
 	for id, n := range m.allNodes {
 		switch holding := m.Roster.Of(id); {
@@ -100,7 +135,7 @@ func (m *Manager) syncedSerial() Time {
 		case holding == epoch.Lagging:
 			return math.MaxInt64
 		default:
-			serials = append(serials, max(n.Brought, n.Stored.Serial))
+			serials = append(serials, n.serial())
 		}
 	}
 	if len(serials) == 0 {

@@ -103,7 +103,7 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 }
 
 // mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum. `latest`
-// is the highest epoch that a member has stored. `forming` is false for a quorum that continues.
+// is the highest epoch that a member has stored. `forming` is false for a quorum that continues without a blank node.
 func (m *Manager) mayBeStale(latest uint64, forming bool) bool {
 	v := m.epochView()
 	v.AlwaysReadsStamp = forming

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"cmp"
 	"fmt"
+	"maps"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -62,6 +63,17 @@ func (m *Manager) markUnwatched(name string, holder cluster.NodeID) {
 	}
 	m.Unwatched[name] = unwatched{Holder: holder, Version: version}
 	m.intentChanged()
+}
+
+// restoreUnwatched adopts stored marks. No node is sent the record of a VM outside cluster.conf, so a mark can be all
+// that the members know of the newest version.
+func (m *Manager) restoreUnwatched(marks map[string]unwatched) {
+	m.Unwatched = maps.Clone(marks)
+	for name, mark := range marks {
+		if m.protocol >= featureMarkedVersion && mark.Version.Compare(m.VMRecords[name].Version) > 0 {
+			m.setVMRecord(name, vmRecord{Version: mark.Version})
+		}
+	}
 }
 
 // markUnlisted marks the records of VMs that left cluster.conf without a mark, for example while the cluster
