@@ -20,14 +20,23 @@ import (
 // Its guest runs on host2.
 type storagePair struct {
 	*sanRig
+	source   vmSource
 	counters func() (boot, writes int)
 }
+
+// vmSource is the attribute of <vm> that says where its definition is.
+type vmSource string
+
+const (
+	inFile    vmSource = `xmlfile="/root/vm1.xml"`
+	inLibvirt vmSource = ""
+)
 
 // start starts the cluster while the storage is missing, as after a power failure. `repair` provides the storage.
 func (p storagePair) start(t *testing.T, witness, disk, prepare string, repair func()) {
 	nodes := setupNodes(p.Hosts[:2])
 	config := strings.Replace(string(setup.Recommended("lab", nodes, witness)), "/>\n</cluster>", `><failoverdomains><failoverdomain name="second" ordered="1">
-		<failoverdomainnode name="`+nodes[1].Name+`"/></failoverdomain></failoverdomains><vm name="vm1" xmlfile="/root/vm1.xml" domain="second"/></rm></cluster>`, 1)
+		<failoverdomainnode name="`+nodes[1].Name+`"/></failoverdomain></failoverdomains><vm name="vm1" `+string(p.source)+` domain="second"/></rm></cluster>`, 1)
 	for _, h := range p.Hosts {
 		p.check(t, h.WriteFile("/etc/cluster/cluster.conf", config, 0o640))
 		p.check(t, h.WriteFile("/root/vm1.xml", smallWriterVM(disk), 0o644))
@@ -35,7 +44,11 @@ func (p storagePair) start(t *testing.T, witness, disk, prepare string, repair f
 	}
 	for _, h := range p.Hosts[:2] {
 		p.check(t, h.AwaitSSH(t.Context()))
-		p.sh(t, h, "modprobe softdog; "+prepare+"; /etc/rc.boot libvirtd")
+		// As with systemd, a later mount must reach the mount namespace of a running QEMU.
+		p.sh(t, h, "mount --make-rshared /; modprobe softdog; "+prepare+"; /etc/rc.boot libvirtd")
+	}
+	if p.source == inLibvirt {
+		p.await(t, p.host2, "virsh define /root/vm1.xml")
 	}
 	for _, h := range p.Hosts[:2] {
 		p.sh(t, h, "/etc/rc.boot cmand")
@@ -90,9 +103,17 @@ const pausingDriver = `<driver name='qemu' type='raw' cache='none' error_policy=
 // TestStorageSwitchNFS has a third host as the NAS. It drops the clients' locks, as a server may after their lease.
 func TestStorageSwitchNFS(t *testing.T) {
 	prereq.Long(t)
+	p, nas := newNFSPair(t, inFile)
+	p.rebootSwitch(t, func() {
+		p.sh(t, nas, "for client in /proc/fs/nfsd/clients/*/ctl; do [ ! -e $client ] || echo expire >$client; done")
+	})
+}
+
+// newNFSPair starts a pair that has its guest and its witness in /srv/images, and returns it with the server of that share.
+func newNFSPair(t *testing.T, source vmSource) (storagePair, *Host) {
 	r := newSlowedSANRig(t, 3, 2)
 	nas := r.Hosts[2]
-	p := storagePair{r, func() (int, int) {
+	p := storagePair{r, source, func() (int, int) {
 		all := append([]nfsWrite{{}}, r.nfsWritesOn(nas)...)
 		return all[len(all)-1].boot, all[len(all)-1].count
 	}}
@@ -104,21 +125,27 @@ func TestStorageSwitchNFS(t *testing.T) {
 		r.sh(t, nas, fmt.Sprintf(nfsServer, "rw,sync,no_root_squash", 90))
 		r.sh(t, nas, "mkdir /nas; mount -t nfs -o vers=4.2 127.0.0.1:/ /nas; truncate -s 1M /nas/witness; echo y | mkqdisk -l pair -c /nas/witness; umount /nas")
 	})
-	p.rebootSwitch(t, func() {
-		r.sh(t, nas, "for client in /proc/fs/nfsd/clients/*/ctl; do [ ! -e $client ] || echo expire >$client; done")
-	})
+	return p, nas
 }
 
 // TestStorageSwitchISCSI keeps the default replacement_timeout of 120 s, so the guest pauses.
 func TestStorageSwitchISCSI(t *testing.T) {
 	prereq.Long(t)
+	newISCSIPair(t, inFile).rebootSwitch(t, func() {})
+}
+
+// iscsiGuestLUN is the file behind /dev/lun1, which is the disk of the guest.
+var iscsiGuestLUN = filepath.Join(rackDir, "storage/lv_vm1")
+
+// newISCSIPair starts a pair that has its guest and its witness on iSCSI LUNs.
+func newISCSIPair(t *testing.T, source vmSource) storagePair {
 	r := newSlowedSANRig(t, 2, 2)
-	lun, err := os.OpenFile(filepath.Join(rackDir, "storage/lv_vm1"), os.O_RDWR, 0)
+	lun, err := os.OpenFile(iscsiGuestLUN, os.O_RDWR, 0)
 	r.check(t, err)
-	defer lun.Close()
+	t.Cleanup(func() { lun.Close() })
 	_, err = lun.Write(writerImage(t))
 	r.check(t, err)
-	p := storagePair{r, func() (int, int) {
+	p := storagePair{r, source, func() (int, int) {
 		var counters [8]byte
 		_, _ = lun.ReadAt(counters[:], 544) // the counters then stay 0
 		return int(binary.LittleEndian.Uint32(counters[:])), int(binary.LittleEndian.Uint32(counters[4:]))
@@ -136,7 +163,7 @@ func TestStorageSwitchISCSI(t *testing.T) {
 		r.await(t, r.host1, "[ -e /dev/lun2 ]")
 		r.sh(t, r.host1, "echo y | mkqdisk -l pair -c /dev/lun2")
 	})
-	p.rebootSwitch(t, func() {})
+	return p
 }
 
 // TestStorageSwitchDLM reboots the switch of three nodes with GFS2. DLM cannot merge, so one node keeps its service.
