@@ -77,11 +77,7 @@ func (m *Manager) markRestored() {
 			required = max(required, m.node(id).serial())
 		}
 	}
-	for _, id := range members {
-		if m.node(id).serial() < required {
-			m.distrust(id)
-		}
-	}
+	m.distrust(m.nodesAmong(members, func(n *node) bool { return n.serial() < required }))
 }
 
 // rejoinBlank returns the nodes that join with a view, and lack a serial that they had confirmed. The roster still
@@ -109,11 +105,13 @@ func (m *Manager) lostItsSources(latest uint64, blank cluster.NodeIDs) bool {
 	return m.Tracker.LostSyncedNodes(v) && m.mayBeStale(latest, len(blank) > 0)
 }
 
-// distrust handles a member that has lost stored state. It is no source of state until it has received that again,
-// so it does not continue if the others fail first.
-func (m *Manager) distrust(id cluster.NodeID) {
-	if m.Roster.Of(id) == epoch.Complete {
-		m.node(id).Restored, m.Roster = true, m.Roster.Rejoining(id)
+// distrust handles members that have lost stored state. They are no source of state until they have received it again,
+// so they do not continue if the others fail first.
+func (m *Manager) distrust(members cluster.NodeIDs) {
+	for _, id := range members {
+		if m.Roster.Of(id) == epoch.Complete {
+			m.node(id).Restored, m.Roster = true, m.Roster.Rejoining(id)
+		}
 	}
 }
 
