@@ -98,6 +98,9 @@ func (p ImageStorage) following(found ImageStorage, running, sawFullSize bool) I
 // following takes the time once, so that the record does not change with each write. A stopped VM has not used a new
 // share yet. If the inode does not reveal the former share, the time is taken again when it has left that copy behind.
 func (s Share) following(found Share, running bool) Share {
+	if found.Source == "" { // the lookup may have failed
+		return s
+	}
 	timed := s.Source == found.Source && s.Inode == found.Inode && s.Changed != 0
 	early := s.Early || s.isElsewhere(found) && !s.isOtherFile(found)
 	switch {
@@ -108,7 +111,7 @@ func (s Share) following(found Share, running bool) Share {
 	case !running:
 		found.Changed = 0
 	}
-	found.Early = early && found.Source != ""
+	found.Early = early
 	return found
 }
 

@@ -93,6 +93,16 @@ func TestFormerShareWithTheSameInode(t *testing.T) {
 	}
 }
 
+func TestFailedLookupKeepsTheShare(t *testing.T) {
+	recorded := image("new:/vm", 1, 5000)
+	recorded.Share.Early = true
+	for _, running := range []bool{false, true} {
+		if got := recorded.following(recorded.placeOnly(), running, false); got.Share != recorded.Share {
+			t.Errorf("running %v: the record has %+v; want %+v", running, got.Share, recorded.Share)
+		}
+	}
+}
+
 func TestOnlyAWitnessedShrinkCounts(t *testing.T) {
 	k, host, _ := newKeeper(t, Record{})
 	storage := StorageMap{"/lun": lun(2)}
