@@ -215,6 +215,7 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 	if slices.ContainsFunc(lacking, func(id cluster.NodeID) bool { return s.couldContinue(p, s.host(id), lacking, holders) }) {
 		s.fail("I19", "%s may resume on node %d before the nodes %v have stored its record", a.Service, p.h.ID, lacking)
 	}
+	s.acknowledgeRecord(p, a.Service, a.Durable)
 }
 
 // couldContinue reports whether a host that lacks a record could be in a later quorum in which no node has it.

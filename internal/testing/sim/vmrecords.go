@@ -98,20 +98,23 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	}
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
-		if !ok || !m.RecordStatus(name).Current() || !m.EpochStampDurable() {
-			continue
+		if ok && m.RecordStatus(name).Current() && m.EpochStampDurable() {
+			s.acknowledgeRecord(p, name, role.Version)
 		}
-		c, err := p.records.Newest(name)
-		if err != nil || c.Version != role.Version {
-			continue
-		}
-		tpm := simhost.RecordedTPM(c.Record)
-		if !s.exempt(i13Acknowledged, subject{host: p.h, manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
-			if tpm > s.acknowledgedTPM[name] {
-				s.acknowledgedTPM[name] = tpm
-				s.unwitnessed = append(s.unwitnessed, acknowledgement{service: name, tpm: tpm, at: s.uptime(), members: p.core.Members()})
-			}
-		}
+	}
+}
+
+// acknowledgeRecord notes that a cmand has promised that a record is durable.
+func (s *Sim) acknowledgeRecord(p *process, name string, v cluster.RecordVersion) {
+	c, err := p.records.Newest(name)
+	if err != nil || c.Version != v {
+		return
+	}
+	tpm := simhost.RecordedTPM(c.Record)
+	about := subject{host: p.h, manager: p.core.Manager(), service: name, holder: v.Holder, tpm: tpm}
+	if !s.exempt(i13Acknowledged, about) && tpm > s.acknowledgedTPM[name] {
+		s.acknowledgedTPM[name] = tpm
+		s.unwitnessed = append(s.unwitnessed, acknowledgement{service: name, tpm: tpm, at: s.uptime(), members: p.core.Members()})
 	}
 }
 
