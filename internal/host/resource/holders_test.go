@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -29,6 +30,11 @@ func TestStopNeedsTheDevice(t *testing.T) {
 		wants(t, "stop with "+c.name, act(t, "stop", 0, "fs", plain...), c.holder)
 		if c.holder != "" {
 			wants(t, "start with "+c.name, act(t, "start", 0, "fs", plain...), "already in use")
+			restart := Call{Resource: "fs:x", Type: "fs", Action: "start", Limit: time.Minute, Attrs: pairs(append(plain, "force_fsck", "1")...)}
+			inPlace := cluster.WithOrders(t.Context(), cluster.Orders{InPlace: true})
+			wants(t, "restart in place with "+c.name, Program{StateDir: os.Getenv("NOTES")}.Run(inPlace, restart), "")
+			wants(t, "status with "+c.name, act(t, "status", 20, "fs", plain...), "")
+			shell(t, "umount /mnt/data")
 		}
 		wants(t, "forced stop with "+c.name, act(t, "stop", 0, "fs", append(plain, "force_unmount", "1")...), "")
 		wants(t, "the device after "+c.name, openExclusively(os.Getenv("DISK")), "")

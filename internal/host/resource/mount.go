@@ -300,6 +300,9 @@ func (t *task) prepare(v volume, number string) error {
 	if t.call.Type != "fs" {
 		return nil
 	}
+	if cluster.OrdersOf(t.ctx).InPlace && t.unreleased(v) != "" {
+		return nil // the new mount shares the file system that the kernel still has
+	}
 	at, used, err := t.find("TARGET", "--source", v.device)
 	switch {
 	case err != nil:
