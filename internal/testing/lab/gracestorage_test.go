@@ -41,7 +41,7 @@ func TestStorageGraceBesideDRBD(t *testing.T) {
 	prereq.Long(t)
 	r := mirroredPair(t)
 	r.sh(t, r.host2, "kill -STOP $(pidof corosync)")
-	r.awaitLog(t, r.host1, "not fencing")
+	r.until(t, "host1 waits for host2", func() bool { return strings.Contains(r.log(r.host1, "cmand.log"), "not fencing") })
 	r.sh(t, r.host1, "sleep 12; "+writeDRBD)
 	if strings.Contains(r.log(r.host1, "cmand.log"), "fencing node") {
 		t.Error("the host was fenced although DRBD works")
