@@ -19,7 +19,7 @@ func libvirt(ctx context.Context, h *host, out *notes) error {
 		return nil
 	}
 	if on, where := h.LibvirtGuests(h.path("/etc")); on {
-		out.warn("systemctl disable libvirt-guests", "libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages", strings.TrimPrefix(where, strings.TrimSuffix(h.Root, "/")))
+		out.warn("systemctl disable libvirt-guests", "libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages; keep it only for guests outside cluster.conf", strings.TrimPrefix(where, strings.TrimSuffix(h.Root, "/")))
 	}
 	text, err := h.Run(ctx, "virsh", "-c", conf.DefaultURI, "version", "--daemon")
 	if errors.Is(err, exec.ErrNotFound) {

@@ -21,7 +21,7 @@ func Advice(etc string) []string {
 		advice = append(advice, "libvirt disk locking is disabled; set lock_manager in qemu.conf to lockd or sanlock to prevent two nodes from using the same disk")
 	}
 	if on, where := LibvirtGuests(etc); on {
-		advice = append(advice, fmt.Sprintf("libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages; disable it", where))
+		advice = append(advice, fmt.Sprintf("libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages; disable it when all guests are in cluster.conf", where))
 	}
 	return advice
 }
