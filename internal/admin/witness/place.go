@@ -110,7 +110,7 @@ func isIdleWitness(ctx context.Context, path string, owner Owner) (bool, error) 
 	case err != nil: // checkBlank or the caller refuses whatever cannot be read
 		return false, nil
 	case !owner.owns(label):
-		return true, fmt.Errorf("%s is the quorum disk %q of another cluster", path, strings.ToValidUTF8(label, "?"))
+		return true, fmt.Errorf("%s is the quorum disk %q of another cluster; name another place, or erase it if that cluster no longer exists", path, strings.ToValidUTF8(label, "?"))
 	}
 	return true, checkIdle(ctx, path, contents)
 }

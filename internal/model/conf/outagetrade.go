@@ -45,7 +45,7 @@ func (c *Config) OutageTrade() string {
 		text = "a node destroys its guests when it loses quorum, as in a reboot of the switch"
 	case c.TwoNode:
 		text += " that includes the fence devices"
-	case len(bare) == len(c.Nodes):
+	case len(bare) == len(c.Nodes), c.Grace() == c.OutageTimeout:
 	case c.HasWitness():
 		text += fmt.Sprintf(", or %.0f s if it cuts one host off the witness too, but not its fence device", grace)
 	default:
