@@ -25,7 +25,7 @@ func TestStorageGrowLUN(t *testing.T) {
 
 	grown := fmt.Sprintf("[ $(blockdev --getsize64 /dev/lun1) = %d ]", size)
 	p.sh(t, p.host2, lvmGuideCommand(t, "iscsiadm -m session --rescan"))
-	p.sh(t, p.host2, strings.Replace(lvmGuideCommand(t, "virsh blockresize"), "64M", fmt.Sprint(size, "B"), 1))
+	p.sh(t, p.host2, "lun=/dev/lun1; "+lvmGuideCommand(t, "virsh blockresize vm1 $lun"))
 	p.await(t, p.host1, grown)
 	p.sh(t, p.host1, fmt.Sprintf("clusvcadm -M vm:vm1 -m %s; virsh domblkinfo vm1 hda | grep 'Capacity: *%d'", p.host1.ClusterName(), size))
 	p.awaitWrites(t)

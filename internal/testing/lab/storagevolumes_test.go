@@ -105,7 +105,7 @@ func TestStorageVMs(t *testing.T) {
 	r.step(t, "a pool volume, a variable store and a data file follow their VM", r.migrateParts)
 	r.step(t, "doctor names the devices file", r.diagnoseDevicesFile)
 	r.step(t, "an extended volume migrates", func(t *testing.T) {
-		r.sh(t, r.host1, lvmGuideCommand(t, "lvextend -L")+"; "+lvmGuideCommand(t, "virsh blockresize")+"; "+migrate)
+		r.sh(t, r.host1, lvmGuideCommand(t, "lvextend -L")+"; "+lvmGuideCommand(t, "virsh blockresize vm1 vda")+"; "+migrate)
 		r.sh(t, r.host2, "test $(blockdev --getsz /dev/vg/vm1) = 131072")
 		r.wantLocks(t, "vm1", "- ex")
 		r.wantLocks(t, "common", "sh sh")
