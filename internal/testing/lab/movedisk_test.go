@@ -3,6 +3,7 @@ package lab
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -142,15 +143,31 @@ func (p *movingPair) refuseTargets(t *testing.T) {
 	wantOutput(t, p.host2, p.nextMove("--dry-run")+` && [ -z "$(ls -A /srv/new)" ]`, "Would move disk hda")
 }
 
-// pauseAtSwitch begins a move, and returns when the guest waits for a record that the peer cannot store.
+// pauseAtSwitch begins a move, and returns when the guest waits for a record that no host can store.
+// The disks must fail after the test write, so a stopped libvirtd delays the switch.
 func (p *movingPair) pauseAtSwitch(t *testing.T) (move func() Output, repair func()) {
-	const records = "/var/lib/cmand/records/vm:web/current" // the test write before the switch succeeds beside it
+	const record = "/var/lib/cmand/records/vm:web/current"
+	const protect, release = "mount --bind -o ro " + record + " " + record, "umount -l " + record
 	peer := p.peer(p.owner)
-	shell(t, peer, "mount --bind -o ro "+records+" "+records)
+	shell(t, peer, protect)
 	move = inBackground(t, peer, p.nextMove(""))
+	awaitStatus(t, peer, `"copied"`)
+	p.owner.Signal(syscall.SIGSTOP, Named("libvirtd"))
+	shell(t, peer, release)
+	awaitStatus(t, peer, `"switching"`)
+	shell(t, peer, protect)
+	shell(t, p.owner, protect)
+	p.owner.Signal(syscall.SIGCONT, Named("libvirtd"))
+	awaitStatus(t, peer, `"storing"`)
 	awaitStatus(t, peer, "paused until all members have stored")
 	wantFailure(t, peer, "clusvcadm --abort web", "already switching")
-	return move, func() { run(t, peer, "umount", "-l", records) }
+	return move, func() {
+		for _, h := range p.Hosts {
+			if h.On() {
+				shell(t, h, release)
+			}
+		}
+	}
 }
 
 // TestMoveDiskFaults interrupts a disk move during its copy and during its pause.

@@ -54,7 +54,10 @@ func TestMoveDiskTargets(t *testing.T) {
 	})
 	p.step(t, "a peer that cannot store", func(t *testing.T) {
 		const records = "/var/lib/cmand/records"
-		wantFailure(t, p.host2, "mount --bind -o ro "+records+" "+records+" && "+move+spare, "cannot store the VM record", "keeps its old image")
+		out := inBackground(t, p.host2, "mount --bind -o ro "+records+" "+records+" && "+move+spare)() // it waits two minutes for a repair
+		if out.Exit == 0 || !strings.Contains(out.Stderr, "cannot be stored on host2") || !strings.Contains(out.Stderr, "keeps its old image") {
+			t.Fatalf("the move ends with %+v", out)
+		}
 		p.wantOnlyOn(t, "web", p.host1, 1)
 		run(t, p.host2, "umount", records)
 	})
