@@ -83,11 +83,18 @@ func (st *status) restarts(name string) int {
 // daemons (docs/dev/rhcs/clustat.md, "Worked examples", 9).
 func (s *story) awaitMembers(t testing.TB, limit time.Duration, hosts ...*Host) {
 	t.Helper()
+	showsServices := func(h *Host) bool {
+		st := clustat(t, h)
+		return st != nil && len(st.Services) > 0
+	}
 	for _, at := range hosts {
 		eventually(t, limit, at.Name+" sees the members", func() string {
 			st := clustat(t, at)
 			if st == nil {
 				return "clustat has no answer"
+			}
+			if len(st.Services) == 0 && slices.ContainsFunc(hosts, showsServices) {
+				return "it has not received the services yet"
 			}
 			for _, h := range s.Hosts {
 				want := "online 0, manager 0"
