@@ -230,7 +230,8 @@ func TestForceUnmountSparesGuests(t *testing.T) {
 	p.step(t, "a guest on a nested mount", func(t *testing.T) {
 		wantFailure(t, p.host1, `clusvcadm -r app && mount -t tmpfs -o mode=777 none /srv/app/home && qemu-img create /srv/app/home/disk 1M &&
 			sed -e '/<uuid>/d' -e 's,<name>db,<name>other,' -e "s,<disk type='block',<disk type='file'," -e "s,dev='`+lunPath("db")+`,file='/srv/app/home/disk," -e "s,cache='none',," /root/db.xml |
-			virsh create /dev/stdin && clusvcadm -r app`, "service failed")
+			virsh create /dev/stdin && clusvcadm -r app`, "service running on original owner")
+		p.awaitApp(t, p.host1)
 		wantOutput(t, p.host1, "virsh domstate other", "running")
 	})
 }
