@@ -60,7 +60,7 @@ func TestSingleNodeGetsASecond(t *testing.T) {
 	page, err := os.ReadFile("../../../man/ccs.8")
 	must(t, err)
 	example := regexp.MustCompile(`ccs --stop\nccs --joinnode.*\n`).Find(page)
-	run(t, host1, "sh", "-ec", strings.NewReplacer("node1", host1.ClusterName(), "node2", host2.ClusterName(), "10.0.0.2", host2.PowerAddress()).Replace(string(example)))
+	run(t, host1, "sh", "-ec", strings.NewReplacer("node1", host1.ClusterName(), "node2-bmc", host2.PowerAddress(), "node2", host2.ClusterName()).Replace(string(example)))
 	awaitWitness(t, chosenWitness, host1, host2)
 	eventually(t, vmDeadline, "vm1 counts again", counts(t, s.ownerOf(t, "vm:vm1"), "vm1"))
 	run(t, host1, "fence_check")
