@@ -16,7 +16,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -307,11 +309,23 @@ func (r *reader) alignClocks(ctx context.Context) error {
 // idleToken is a <totem> attribute for emulated hosts, where an idle token would cost a third of the CPU.
 const idleToken = `seqno_unchanged_const="1"`
 
+// kvmDomain matches the definition of a KVM guest up to its memory size.
+var kvmDomain = regexp.MustCompile(`(?s)<domain type='kvm'>(.*?<memory unit='MiB'>(\d+)</memory>)`)
+
+// emulated turns the KVM guests that a command defines into emulated ones that survive a live migration.
+func emulated(command string) string {
+	return kvmDomain.ReplaceAllStringFunc(command, func(domain string) string {
+		parts := kvmDomain.FindStringSubmatch(domain)
+		mib, _ := strconv.Atoi(parts[2])
+		return "<domain type='qemu'>" + parts[1] + lab.UnalignedRAM(mib)
+	})
+}
+
 // on runs a command line in a shell on the host. Where hosts are emulated, so
 // are their machines.
 func on(ctx context.Context, h *lab.Host, command string) (string, error) {
 	if !lab.KVM() {
-		command = strings.ReplaceAll(command, "<domain type='kvm'>", "<domain type='qemu'>")
+		command = emulated(command)
 		command = strings.ReplaceAll(command, "<totem ", "<totem "+idleToken+" ")
 	}
 	out, err := h.Run(ctx, "bash", "-c", "exec 2>&1\n"+command)
