@@ -34,7 +34,7 @@ func TestStatus(t *testing.T) {
 	check := func(t *testing.T, g guest, ok bool, detail string) {
 		t.Helper()
 		got, err := here.Check(t.Context(), g.svc, true)
-		if want := (cluster.Health{OK: ok, Detail: detail}); err != nil || got != want {
+		if want := healthOf(ok, detail); err != nil || got != want {
 			t.Fatalf("Check = %+v, %v; want %+v", got, err, want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestStatus(t *testing.T) {
 	}
 	becomes := func(t *testing.T, g guest, ok bool, detail string) {
 		t.Helper()
-		reaches(t, g, cluster.Health{OK: ok, Detail: detail})
+		reaches(t, g, healthOf(ok, detail))
 	}
 	stop := func(t *testing.T, g guest) {
 		t.Helper()
@@ -185,7 +185,7 @@ func TestStatus(t *testing.T) {
 		check(t, g, true, "")
 		sh(t, "virsh destroy three")
 		becomes(t, g, false, "shut off, destroyed: the VM was destroyed outside cluster control")
-		if got, err := h.open(t).Check(t.Context(), g.svc, false); err != nil || got != (cluster.Health{Detail: "undefined"}) {
+		if got, err := h.open(t).Check(t.Context(), g.svc, false); err != nil || got != healthOf(false, "undefined") {
 			t.Errorf("Check without Watch = %+v, %v", got, err)
 		}
 	})
@@ -239,6 +239,18 @@ func TestStatus(t *testing.T) {
 		stop(t, g)
 		check(t, g, false, "shut off, shutdown: the guest shut itself down")
 	})
+}
+
+// healthOf returns the expected result of a check. A VM that is off has the reason that the detail names.
+func healthOf(ok bool, detail string) cluster.Health {
+	health := cluster.Health{OK: ok, Detail: detail}
+	if rest, isOff := strings.CutPrefix(detail, "shut off, "); isOff {
+		health.Off, _, _ = strings.Cut(rest, ":")
+	}
+	if detail == "undefined" {
+		health.Off = cluster.Undefined
+	}
+	return health
 }
 
 // brokenDisk makes an image whose first sector cannot be read: its table says
