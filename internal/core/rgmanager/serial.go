@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -80,7 +81,7 @@ func (m *Manager) markRestored() {
 	m.distrust(m.nodesAmong(members, func(n *node) bool { return n.serial() < required }))
 }
 
-// rejoinBlank returns the nodes that join with a view, and lack a serial that they had confirmed. The roster still
+// rejoinBlank returns the nodes that join with a view, and lack a serial that they had stored. The roster still
 // counts them as complete, because no view of this quorum has shown them offline.
 func (m *Manager) rejoinBlank(ev View) (blank cluster.NodeIDs) {
 	for _, member := range ev.Members {
@@ -88,7 +89,8 @@ func (m *Manager) rejoinBlank(ev View) (blank cluster.NodeIDs) {
 			continue
 		}
 		n := m.node(member.Node)
-		if joins := !n.isMember() || member.Incarnation != n.Incarnation; joins && member.Serial < n.Stored.Serial {
+		had := cmp.Or(n.Stored.Serial, n.Brought) // a node that cannot write confirms nothing
+		if joins := !n.isMember() || member.Incarnation != n.Incarnation; joins && member.Serial < had {
 			blank = blank.With(member.Node)
 		}
 	}
