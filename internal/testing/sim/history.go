@@ -43,9 +43,18 @@ func (h *host) restore() {
 				h.s.overwritten[c.Version.Hash] = true
 			}
 		}
-		b, recorded := h.backup.clone(), h.s.recordedWrites()
+		b, recorded, before := h.backup.clone(), h.s.recordedWrites(), map[string]int{}
+		for name := range h.s.untraceable {
+			before[name] = h.storedTPM(name)
+		}
 		h.disk, h.Defined, h.TPM, h.Images, h.diskReplaced = b.disk, b.defined, b.tpm, b.images, true
+		earlier := h.s.untraceable
 		h.s.untraceable = map[string]int{}
+		for name, tpm := range earlier {
+			if losesNothingMore := h.storedTPM(name) >= before[name]; losesNothingMore {
+				h.s.untraceable[name] = tpm
+			}
+		}
 		for _, a := range h.s.unwitnessed {
 			if h.storedTPM(a.service) >= h.s.witnessed[a.service] {
 				h.s.untraceable[a.service] = a.tpm
