@@ -50,11 +50,14 @@ func (m *Manager) fenceChecked(ev FenceChecked) {
 		if victim != ev.Node && (problem == "" || !otherSucceeded) {
 			n.FenceCheck = &fenceCheck{Problem: problem, By: ev.Node, At: m.Now}
 		}
+		// No message is delivered between the end of a node and its leaving the membership, so a member was running.
+		if mayBeOff := !n.isMember(); mayBeOff && m.protocol >= featureMethodOrder {
+			continue
+		}
 		if victim != ev.Node { // the other member's success may precede a change of the device
 			n.FenceCheck.Fault = ev.Faults[victim]
 		}
-		// No message is delivered between the end of a node and its leaving the membership, so a member was running.
-		if n.isMember() && m.protocol >= featureMethodOrder {
+		if m.protocol >= featureMethodOrder {
 			n.SaysOff = ev.SaysOff[victim]
 		}
 	}
