@@ -114,7 +114,7 @@ func (r *reader) powerOn(ctx context.Context) error {
 
 // power operates the switch: `off HOST`, `on`, or `wait` until all hosts have turned themselves off. `wait HOST` waits
 // for one. `unplug HOST` also cuts the power of the BMC, until `on`. `reinstall HOST` is `off`, and gives a
-// container a new system disk.
+// container a new system disk. `ntp` aligns the clocks.
 func (r *reader) power(ctx context.Context, command string) error {
 	if name, ok := strings.CutPrefix(command, "off "); ok {
 		return r.lab.Host(name).PowerOff()
@@ -137,6 +137,8 @@ func (r *reader) power(ctx context.Context, command string) error {
 			}
 		}
 		return r.powerOn(ctx)
+	case "ntp":
+		return r.alignClocks(ctx)
 	case "wait":
 		for _, h := range r.lab.Hosts {
 			if err := h.AwaitHalt(ctx); err != nil {
@@ -145,7 +147,7 @@ func (r *reader) power(ctx context.Context, command string) error {
 		}
 		return nil
 	}
-	return errors.New("the switch knows off, unplug, reinstall, on and wait")
+	return errors.New("the switch knows off, unplug, reinstall, on, ntp and wait")
 }
 
 // lay puts the package and the machine's disk where "you" are.
@@ -283,10 +285,8 @@ func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 // setUp runs ccs --setup or --joinnode on a terminal, and types the BMCs' password at the first prompt and Enter at the others. The
 // hosts refuse root's password, so the administrator's agent is forwarded.
 func (r *reader) setUp(ctx context.Context, h *lab.Host, command string) (string, error) {
-	if !r.containers && !lab.KVM() {
-		if err := r.alignClocks(ctx); err != nil {
-			return "", err
-		}
+	if err := r.alignClocks(ctx); err != nil {
+		return "", err
 	}
 	command = lab.OnTerminal(command, "Enter repeats", "", "on the BMC", lab.PowerPassword, "continue connecting", "yes")
 	if !r.containers && !lab.KVM() {
@@ -299,6 +299,9 @@ func (r *reader) setUp(ctx context.Context, h *lab.Host, command string) (string
 // alignClocks stands in for NTP. The slow clocks of emulated hosts differ by the time that their boots took.
 // Containers share this machine's clock, which must not be set.
 func (r *reader) alignClocks(ctx context.Context) error {
+	if r.containers || lab.KVM() {
+		return nil
+	}
 	now, err := on(ctx, r.lab.Hosts[0], "date +%s.%N")
 	if err == nil {
 		_, err = r.typed(ctx, transcript.Step{Where: "all", Command: "date -s @" + strings.TrimSpace(now)})
