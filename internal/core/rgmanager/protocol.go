@@ -18,7 +18,7 @@ const (
 	featureSickHosts       = 16 // a member with a silent libvirtd or an unwritable disk holds back only its own services
 	featureLeaverWaits     = 16 // a leaving node keeps its vote while a lost node may return
 	featureWriteProof      = 16 // the members prove a write before a disk move pauses its guest
-	featureFenceRetry      = 16 // a failed power method is repeated while fence_watchdog waits
+	featureFenceRetry      = 16 // a failed power method is repeated while fence_watchdog waits, and a failed round by the next member
 	featureDetours         = 16 // the history says when a migration has used another network
 	featureHostUUIDs       = 16 // the members compare the host UUIDs of their libvirtd
 	featureRebootOrder     = 16 // a rolling reboot shuts guests down in the reverse of their start order
