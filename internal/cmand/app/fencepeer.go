@@ -78,21 +78,11 @@ func fenceMember(ctx context.Context, client *wire.Client, resource, host, node 
 	if _, err := checkSurvivor(ctx, resource, host); err != nil {
 		return err
 	}
-	answer, err := requestFencing(ctx, client.Fence, node)
+	answer, err := client.Fence(ctx, wire.FenceRequest{Node: node, Action: wire.FenceOff, Requester: wire.FencePeerHandler})
 	if err == nil && answer.Result == wire.FenceSuccess {
 		return exitPeerFenced
 	}
 	return fmt.Errorf("cannot fence %s: %w", node, cmp.Or(err, errors.New(answer.Problem)))
-}
-
-// requestFencing has cmand fence a node in the handler's name. During an upgrade, the running cmand can be of release
-// 0.8, which refuses that field before it runs an agent. DRBD's I/O would then stay suspended.
-func requestFencing(ctx context.Context, fence func(context.Context, wire.FenceRequest) (wire.FenceAnswer, error), node string) (wire.FenceAnswer, error) {
-	answer, err := fence(ctx, wire.FenceRequest{Node: node, Action: wire.FenceOff, Requester: wire.FencePeerHandler})
-	if errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) {
-		return fence(ctx, wire.FenceRequest{Node: node, Action: wire.FenceOff})
-	}
-	return answer, err
 }
 
 // checkSurvivor returns an error if fencing the DRBD peer would be wrong: this node's copy of the resource is

@@ -149,9 +149,6 @@ func (a *auditor) amendAudit(ctx context.Context, change func(*cluster.Audit)) (
 			return nil
 		}
 		own := a.current
-		if !m.ComparesHosts() {
-			own.HostUUID = ""
-		}
 		if shared = own.Equal(a.sent) && own.Equal(m.Audits()[a.self]); shared {
 			return nil
 		}

@@ -311,9 +311,6 @@ func (c *Core) withOrigin(a rgmanager.Action, ev rgmanager.Event) rgmanager.Even
 			ev.Op = a.Op
 		case rgmanager.Migrate:
 			ev.Op = a.Op
-			if m := c.replica.Manager(); m == nil || !m.RecordsDetours() {
-				ev.Detour = ""
-			}
 		case rgmanager.Convalesce:
 			ev.Op = a.Op
 		case rgmanager.Control:

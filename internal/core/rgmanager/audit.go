@@ -17,14 +17,6 @@ type Audited struct {
 	Audit cluster.Audit
 }
 
-// Since returns the protocol version that the event needs.
-func (e Audited) Since() int {
-	if e.Audit.HostUUID != "" {
-		return featureHostUUIDs
-	}
-	return 0
-}
-
 func (Audited) kind() string { return "audit" }
 
 func (e Audited) String() string { return fmt.Sprintf("audit by %d", e.Node) }

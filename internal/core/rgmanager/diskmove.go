@@ -54,7 +54,7 @@ func (m *Manager) diskMoved(ev DiskMoved) {
 
 // proveWrites has each member store the record of a VM again. The guest is paused only after all have done so.
 func (m *Manager) proveWrites(s *service) {
-	if v := m.VMRecords[s.name].Version; m.protocol >= featureWriteProof && m.RecordDurable(s.name) {
+	if v := m.VMRecords[s.name].Version; m.RecordDurable(s.name) {
 		m.renumber(s.name, v.Term, v.Holder, true)
 	}
 }

@@ -106,7 +106,7 @@ type (
 		// Busy is set if the operation has not begun because the VM is busy, and says with what.
 		Busy string `json:",omitempty"`
 		// Detour is the name at which a Migrate has reached its target, because the usual network failed.
-		Detour string `json:",omitempty" since:"16"`
+		Detour string `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 		Quiet   bool                     `json:",omitempty"` // part of an endless retry, so not logged
@@ -175,8 +175,8 @@ type (
 		Storage     cluster.Storage `json:",omitzero"`
 		// VMsUnknown is set if libvirtd did not respond. Running then has no information about VMs.
 		VMsUnknown bool `json:",omitempty"`
-		// OffVMs are the sorted VMs that the process table has ruled out instead. Protocol 15 ignores them.
-		OffVMs []string `json:",omitempty" since:"16"`
+		// OffVMs are the sorted VMs that the process table has ruled out instead.
+		OffVMs []string `json:",omitempty"`
 	}
 
 	// Broken reports that a service has failed on the node where it should be running.

@@ -204,7 +204,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	p := faultTimer
 	if m.hasProblem(s, s.MayRun[0], isStorageFault) {
 		p = storageTimer
-	} else if !s.endsGuest(r) && m.BypassesSickHosts() { // a migration need not wait for the storage to reconnect
+	} else if !s.endsGuest(r) { // a migration need not wait for the storage to reconnect
 		return p, max(m.faultTimeout(s), minFaultTimeout)
 	}
 	return p, max(m.faultTimeout(s), minFaultTimeout) + m.reconnectTime()

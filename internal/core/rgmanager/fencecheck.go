@@ -19,7 +19,7 @@ type FenceChecked struct {
 	// Faults describes a faulty device of each node in Problems that has one, even if another method has passed.
 	Faults map[cluster.NodeID]string `json:",omitempty"`
 	// SaysOff has the methods of those nodes that report them as off, by wiring.Method.Wiring.
-	SaysOff map[cluster.NodeID][]string `json:",omitempty" since:"16"`
+	SaysOff map[cluster.NodeID][]string `json:",omitempty"`
 }
 
 func (FenceChecked) kind() string { return "fence-check" }
@@ -51,15 +51,13 @@ func (m *Manager) fenceChecked(ev FenceChecked) {
 			n.FenceCheck = &fenceCheck{Problem: problem, By: ev.Node, At: m.Now}
 		}
 		// No message is delivered between the end of a node and its leaving the membership, so a member was running.
-		if mayBeOff := !n.isMember(); mayBeOff && m.protocol >= featureMethodOrder {
+		if mayBeOff := !n.isMember(); mayBeOff {
 			continue
 		}
 		if victim != ev.Node { // the other member's success may precede a change of the device
 			n.FenceCheck.Fault = ev.Faults[victim]
 		}
-		if m.protocol >= featureMethodOrder {
-			n.SaysOff = ev.SaysOff[victim]
-		}
+		n.SaysOff = ev.SaysOff[victim]
 	}
 }
 

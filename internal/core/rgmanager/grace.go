@@ -46,20 +46,15 @@ func (m *Manager) answeredOutside(ev Inquired) {
 		m.hurry(id)
 		return
 	}
-	if m.protocol >= featureMethodOrder {
-		ev.Method = 0
-	}
 	asker, before := m.asker(id), m.FenceWait(id).Cause
 	if !ev.DeviceAnswers {
 		v.Asker = m.memberAfter(asker)
 	}
 	facts := m.victimFacts(id)
-	if m.protocol >= featurePowerUnknown {
-		facts.PowerUnknown = ev.PowerUnknown
-	}
+	facts.PowerUnknown = ev.PowerUnknown
 	m.follow(id, fencewait.Next(ev.trigger(), facts))
 	if m.node(id).State == fencePending {
-		v.Asker, v.Answered, v.Inquiry = asker, ev.Method+1, Op{}
+		v.Asker, v.Answered, v.Inquiry = asker, 1, Op{}
 	} else if cause := m.FenceWait(id).Cause; cause != before {
 		m.note(0, "notice", "not fencing %s yet: %s", m.nodeName(id), cause.Explain())
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestWaitNamesARejectedLogin(t *testing.T) {
-	waitAfter := func(protocol int, unknown fencewait.Cause) (*Manager, FenceWait) {
+	waitAfter := func(unknown fencewait.Cause) FenceWait {
 		fence := "<fence>" + powerMethod(0) + "</fence>"
 		m, err := New(`<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/>
 <clusternode name="c" nodeid="3">` + fence + `</clusternode></clusternodes>
@@ -16,29 +16,23 @@ func TestWaitNamesARejectedLogin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.Step(View{Quorate: true, Protocol: protocol, Online: cluster.NodeIDs{1, 2, 3}, Members: []Member{{Node: 1}, {Node: 2}, {Node: 3}}})
+		m.Step(View{Quorate: true, Protocol: NewestProtocol, Online: cluster.NodeIDs{1, 2, 3}, Members: []Member{{Node: 1}, {Node: 2}, {Node: 3}}})
 		stay := []Member{m.Member(1), m.Member(2)}
-		asked := actionsOf[Inquire](m.Step(View{Quorate: true, Protocol: protocol, Online: cluster.NodeIDs{1, 2}, Members: stay}))
+		asked := actionsOf[Inquire](m.Step(View{Quorate: true, Protocol: NewestProtocol, Online: cluster.NodeIDs{1, 2}, Members: stay}))
 		if len(asked) != 1 {
 			t.Fatalf("the loss begins the inquiries %v; want one", asked)
 		}
 		m.Step(Inquired{Op: asked[0].Op, About: 3, DeviceAnswers: true, PowerUnknown: unknown})
-		return m, m.FenceWait(3)
+		return m.FenceWait(3)
 	}
-	_, powered := waitAfter(NewestProtocol, "")
+	powered := waitAfter("")
 	if powered.Cause != fencewait.Powered {
 		t.Fatalf("after an answer, the wait is %+v; want the cause %s", powered, fencewait.Powered)
 	}
 	want := powered
 	want.Cause = fencewait.LoginRejected
-	m, got := waitAfter(NewestProtocol, fencewait.LoginRejected)
+	got := waitAfter(fencewait.LoginRejected)
 	if got != want {
 		t.Errorf("after a rejected login, the wait is %+v; want %+v", got, want)
-	}
-	if m.speak(OldestProtocol); m.FenceWait(3) != powered {
-		t.Errorf("after an older member has joined, the wait is %+v; want %+v", m.FenceWait(3), powered)
-	}
-	if _, got := waitAfter(OldestProtocol, fencewait.LoginRejected); got != powered {
-		t.Errorf("with an older member, the wait is %+v; want %+v", got, powered)
 	}
 }

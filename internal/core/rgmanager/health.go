@@ -27,14 +27,6 @@ type HealthChanged struct {
 	Health cluster.NodeHealth
 }
 
-// Since returns the protocol version that the event needs.
-func (e HealthChanged) Since() int {
-	if !e.Health.Equal(e.Health.Protocol15()) {
-		return featureSizes
-	}
-	return 0
-}
-
 func (HealthChanged) kind() string { return "health" }
 
 func (e HealthChanged) String() string {

@@ -119,7 +119,7 @@ func (m *Manager) vacate(s *service) {
 	ended := !s.MayRun.Has(id) // maintenance mode has not recovered it
 	mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !m.endsWithHost(s, id) && !ended
 	if mayMigrate && m.pinned(s, forShutdown) == unpinned {
-		if nowhereToGo := m.Stopping && m.protocol >= featureLeaverWaits; len(m.blockers(s, id)) > 0 && !nowhereToGo {
+		if len(m.blockers(s, id)) > 0 && !m.Stopping {
 			return // the VM may have been migrating to a node that must be fenced first
 		}
 		online := m.eligible()
@@ -263,9 +263,6 @@ func unmanaged(s *service) bool {
 // exitsBeside returns the nodes whose cmand may exit at any moment and leave a service running. If a request made the
 // service managed again, that exit would count as a failure, and the node would be fenced.
 func (m *Manager) exitsBeside(s *service) cluster.NodeIDs {
-	if m.protocol < featureExitSettled {
-		return nil
-	}
 	return filter(s.MayRun, m.Released)
 }
 

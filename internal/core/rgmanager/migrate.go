@@ -123,7 +123,7 @@ var whyDetour = reason.Define("detour", "over the other network, through SSH to 
 func (m *Manager) migrated(s *service, ev Done) {
 	j := s.Job
 	s.PendingMigration = nil
-	if ev.Detour != "" && m.RecordsDetours() {
+	if ev.Detour != "" {
 		j.addReason(reason.New(whyDetour, ev.Detour))
 	}
 	if m.node(j.Target).down() { // the target was fenced while the VM may have been arriving there
@@ -214,23 +214,15 @@ func (m *Manager) resolveMigration(s *service) {
 	switch {
 	case len(j.RunningOn) > 1:
 		m.duplicateFound(s)
-	case !sure && (m.protocol >= featureSettles || !slices.ContainsFunc(j.Unknown, m.answering().Has)):
+	case !sure:
 		// The nodes that did not answer will either report later or be fenced. The search of each start asks them again.
 		m.disown(s, source, cluster.Recoverable)
 		s.Changed = m.Now
 		j.addReason(reason.New(whyNotYetKnownOn, m.names(j.Unknown)))
 		m.finish(s, cluster.Failure)
 		m.considerLater(s)
-	case !sure:
-		m.disown(s, source, cluster.Failed)
-		s.Changed = m.Now
-		m.note(source, "crit", "cannot determine where %s is running; intervention required", s.name)
-		j.addReason(reason.New(whyLocationUnknown))
-		m.finish(s, cluster.Failure)
 	case j.RunningOn.Has(j.Target):
-		if m.protocol >= featureSettles {
-			j.addReason(reason.New(whyFoundOnTarget))
-		}
+		j.addReason(reason.New(whyFoundOnTarget))
 		m.arrived(s)
 	case j.RunningOn.Has(source):
 		m.finish(s, cluster.RunsOnOriginal)

@@ -27,7 +27,7 @@ func (m *Manager) vmsOptional(n *node) bool {
 // MayOmitVMs reports whether the members can continue if a node answers its Probe without libvirtd.
 func (m *Manager) MayOmitVMs(id cluster.NodeID) bool {
 	n := m.node(id)
-	return m.BypassesSickHosts() && (!n.hasReported() || n.VMsUnknown)
+	return !n.hasReported() || n.VMsUnknown
 }
 
 // OmittedVMs reports whether a node has answered its latest Probe without libvirtd.
@@ -59,7 +59,7 @@ func (m *Manager) unseen(s *service, id cluster.NodeID) bool {
 // mayJudgeByProcess reports whether a VM counts as off on a node that has no QEMU process for it. A migration that has
 // not ended could still create one.
 func (m *Manager) mayJudgeByProcess(s *service, id cluster.NodeID) bool {
-	return m.BypassesSickHosts() && s.conf.VM != nil && !s.mayBeMigrating() && m.holder(s.name) != id
+	return s.conf.VM != nil && !s.mayBeMigrating() && m.holder(s.name) != id
 }
 
 func (s *service) mayBeMigrating() bool {
@@ -90,7 +90,7 @@ func (m *Manager) probed(ev Probed) {
 	}
 	n.OffVMs = nil
 	if n.VMsUnknown = ev.VMsUnknown; n.VMsUnknown { // one of the node's services may start libvirtd
-		if m.BypassesSickHosts() && len(ev.OffVMs) > 0 {
+		if len(ev.OffVMs) > 0 {
 			n.OffVMs = ev.OffVMs
 		}
 		n.Probe = m.nextOp()

@@ -63,7 +63,6 @@ var (
 	whyUnknownOn       = reason.Define("unknown-on", "cannot determine whether the service is running on {0}")
 	whyFoundOnTarget   = reason.Define("found-on-target", "the VM was then found running on the target")
 	whyNotYetKnownOn   = reason.Define("not-yet-known-on", "the state of the VM on {0} is not known yet")
-	whyLocationUnknown = reason.Define("location-unknown", "cannot determine where the VM is running")
 	whyLostInMigration = reason.Define("lost-in-migration", "after the migration, the VM runs on neither the source nor the target")
 
 	// Drain and shutdown.

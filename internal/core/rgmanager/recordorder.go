@@ -87,7 +87,7 @@ func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 // cannot detect its own restore, so that state could win against the newer record of a node that is still booting.
 // So could the state of a node that the roster lists as joining. The VM waits for the absent node or its fencing anyway.
 func (m *Manager) awaitsAbsentRecord(s *service, id cluster.NodeID) bool {
-	unsynced := m.protocol >= featureBlankJoin && m.Roster.Of(id) == epoch.Joining
+	unsynced := m.Roster.Of(id) == epoch.Joining
 	if proven := m.conf.DisjointQuorums() && !unsynced; proven || s.State != cluster.Uninitialized {
 		return false
 	}
@@ -116,7 +116,7 @@ func (m *Manager) inUse(name string) bool {
 // stayedOn reports whether no other node has started or edited a VM since node id did.
 func (m *Manager) stayedOn(name string, id cluster.NodeID) bool {
 	s := m.Services[name]
-	return m.protocol >= featureHolderContinues && s != nil && s.DefinedOn == id && len(s.MayRun.Without(id)) == 0
+	return s != nil && s.DefinedOn == id && len(s.MayRun.Without(id)) == 0
 }
 
 // reconcile compares a joining node's version of a VM record with the cluster's version. The cluster's

@@ -105,7 +105,7 @@ func (m *Manager) staysMounted(s *service, f *cluster.ResourceFailure) bool {
 	moves := s.isTree() && j.Kind == relocate && j.Phase == stopping && m.requested(j) && slices.Equal(s.MayRun, cluster.NodeIDs{j.Node})
 	mayStart := m.ready().Has(j.Node) && !m.Locked && !m.inMaintenance() && m.dependencyMet(s) && !s.removed
 	unwanted := slices.ContainsFunc(s.Queue, Request.turnsOff)
-	return m.protocol >= featureServiceRetry && moves && mayStart && !unwanted && f.IsUnmount()
+	return moves && mayStart && !unwanted && f.IsUnmount()
 }
 
 // restartInPlace starts such a service again. The job then ends like one that no other node could take.

@@ -410,7 +410,7 @@ func (m *Manager) nextToStop(id cluster.NodeID) []*service {
 	unneeded := filter(guests, func(s *service) bool {
 		return !slices.ContainsFunc(guests, func(o *service) bool { return o.conf.Depend == s.name || slices.Contains(s.successors, o) })
 	})
-	if circular := len(unneeded) == 0; circular || m.protocol < featureRebootOrder {
+	if circular := len(unneeded) == 0; circular {
 		return guests
 	}
 	return unneeded

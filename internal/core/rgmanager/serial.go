@@ -72,7 +72,7 @@ func (n *node) serial() Time { return max(n.Brought, n.Stored.Serial) }
 // is unreadable, the newest complete member takes its place.
 func (m *Manager) markRestored() {
 	members, required := m.nodesWhere((*node).isMember), m.Stale.DiskSerial
-	unstamped := m.protocol >= featureBlankJoin && m.Stale.Unreadable
+	unstamped := m.Stale.Unreadable
 	for _, id := range members {
 		if unstamped && m.Roster.Of(id) == epoch.Complete {
 			required = max(required, m.node(id).serial())
@@ -85,7 +85,7 @@ func (m *Manager) markRestored() {
 // counts them as complete, because no view of this quorum has shown them offline.
 func (m *Manager) rejoinBlank(ev View) (blank cluster.NodeIDs) {
 	for _, member := range ev.Members {
-		if m.protocol < featureBlankJoin || m.Roster.Of(member.Node) != epoch.Complete {
+		if m.Roster.Of(member.Node) != epoch.Complete {
 			continue
 		}
 		n := m.node(member.Node)

@@ -42,7 +42,7 @@ func (m *Manager) noteUnfitOwner(s *service, id cluster.NodeID) {
 // harmlessToRepeat reports whether any failed start of a job may be repeated.
 func (m *Manager) harmlessToRepeat(s *service) bool {
 	requested := s.Job.Request != nil || s.Job.FollowsRequest
-	return m.protocol >= featureServiceRetry && !requested && !s.conf.HasExclusiveDisk()
+	return !requested && !s.conf.HasExclusiveDisk()
 }
 
 // noteFailedStart records why the start of a job has failed on its node.

@@ -33,7 +33,4 @@ func TestServiceNeedsItsDeviceAtFullSize(t *testing.T) {
 	report(2, 10)
 	report(1, 10)
 	want("the device was shrunk", false)
-	report(1, 20)
-	m.speak(15)
-	want("a node of release 0.8 has joined", false)
 }

@@ -25,7 +25,7 @@ type trials struct {
 	// Devices has the identities of the devices that hold the data, by path.
 	Devices map[string]string `json:",omitempty"`
 	// Sizes has the sizes that RanOn has reported for the devices, by path.
-	Sizes map[string]int64 `json:",omitempty" since:"16"`
+	Sizes map[string]int64 `json:",omitempty"`
 	// StopUnreliable keeps fault_fencing from fencing one node after another for an agent whose stop always fails.
 	// It lasts until a stop succeeds.
 	StopUnreliable bool `json:",omitempty"`

@@ -134,11 +134,11 @@ type node struct {
 	// while the node is ready or Probed is set.
 	VMsUnknown bool `json:",omitempty"`
 	// OffVMs is that field of such a node's latest Probed.
-	OffVMs []string `json:",omitempty" since:"16"`
+	OffVMs []string `json:",omitempty"`
 	// Unsaved is set while a joining node cannot store its epoch. It then sends no events but Unsaved.
-	Unsaved bool `json:",omitempty" since:"16"`
+	Unsaved bool `json:",omitempty"`
 	// WasExpelled is set from the return of an Expelled node until it has reported its VMs.
-	WasExpelled bool `json:",omitempty" since:"16"`
+	WasExpelled bool `json:",omitempty"`
 	// Policy is the conf.Config.ShutdownPolicy that applies to the node's services while its host shuts
 	// down. If it is empty, the services are stopped. Until is the deadline for migrating them. Both are
 	// only used while the node is leaving, released or condemned.
@@ -184,7 +184,7 @@ type node struct {
 	// FenceCheck is nil until a member has queried the node's fence devices.
 	FenceCheck *fenceCheck `json:",omitempty"`
 	// SaysOff is from the latest FenceChecked while the node was a member.
-	SaysOff []string `json:",omitempty" since:"16"`
+	SaysOff []string `json:",omitempty"`
 	// Audit is nil until the node has reported one.
 	Audit *cluster.Audit `json:",omitempty"`
 	// Failed is set from a failure of the node until its failback_delay has expired.

@@ -20,7 +20,7 @@ const catchUpTime = 30 * time.Second
 
 // returnAvertsStop returns the lost nodes that may return with their guests, if the staying nodes need them for quorum.
 func (m *Manager) returnAvertsStop() cluster.NodeIDs {
-	if m.protocol < featureLeaverWaits || m.Stopping || !m.anyNode((*node).leaves) {
+	if m.Stopping || !m.anyNode((*node).leaves) {
 		return nil
 	}
 	staying, spared := m.nodesWhere((*node).mayStay), filter(m.nodeIDs(), m.Spares)
@@ -34,7 +34,7 @@ func (m *Manager) returnAvertsStop() cluster.NodeIDs {
 // services do not wait. The last host of a pair waits only for a peer that is known to be alive, and that could not
 // continue without it.
 func (m *Manager) AwaitedByLeavers() cluster.NodeIDs {
-	lastHost := m.protocol >= featureLeaverWaits && !m.anyNode((*node).mayStay) && m.anyNode(func(n *node) bool { return n.HostShutdown })
+	lastHost := !m.anyNode((*node).mayStay) && m.anyNode(func(n *node) bool { return n.HostShutdown })
 	if !lastHost {
 		return m.returnAvertsStop()
 	}
@@ -58,7 +58,7 @@ func (m *Manager) mayExit(id cluster.NodeID) bool {
 	}
 	behind := filter(staying, m.needsLeavers)
 	switch {
-	case !continues && (len(behind) == 0 || m.protocol < featureLeaverWaits):
+	case !continues && len(behind) == 0:
 		n.CatchUpBy = 0
 		return true
 	case m.quorateAlone(filter(staying, func(id cluster.NodeID) bool { return !behind.Has(id) })):

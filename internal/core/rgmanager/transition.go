@@ -13,7 +13,7 @@ var transitions = map[cluster.State][]cluster.State{
 	cluster.Uninitialized: {cluster.Stopped, cluster.Disabled, cluster.Starting, cluster.Started, cluster.Stopping, cluster.Recovering},
 	cluster.Stopped:       {cluster.Starting, cluster.Started, cluster.Stopping, cluster.Recovering, cluster.Disabled},
 	cluster.Starting:      {cluster.Started, cluster.Recoverable, cluster.Stopped, cluster.Stopping},
-	cluster.Started:       {cluster.Stopping, cluster.Recoverable, cluster.Stopped, cluster.Failed},
+	cluster.Started:       {cluster.Stopping, cluster.Recoverable, cluster.Stopped},
 	cluster.Stopping:      {cluster.Stopped, cluster.Failed, cluster.Started, cluster.Recoverable, cluster.Disabled},
 	cluster.Recoverable:   {cluster.Stopped, cluster.Recovering, cluster.Failed, cluster.Started, cluster.Starting, cluster.Stopping},
 	cluster.Recovering:    {cluster.Starting, cluster.Started, cluster.Stopped, cluster.Disabled, cluster.Stopping},

@@ -21,9 +21,6 @@ type Unsaved struct {
 	Stored  map[string]cluster.RecordVersion // the VM records on its disk
 }
 
-// Since returns the protocol version that the event needs.
-func (Unsaved) Since() int { return featureSickHosts }
-
 func (Unsaved) kind() string { return "unsaved" }
 
 func (e Unsaved) String() string { return fmt.Sprintf("unsaved %d: %v", e.Node, e.Running) }
@@ -31,7 +28,7 @@ func (e Unsaved) String() string { return fmt.Sprintf("unsaved %d: %v", e.Node, 
 // MayBypass reports whether a member could step aside with Unsaved. Without a stamp on a quorum disk, a node that keeps
 // its old roster could later continue alone.
 func (m *Manager) MayBypass(id cluster.NodeID) bool {
-	return m.BypassesSickHosts() && m.Quorate && m.node(id).State == joining && !m.quorumView().ProvesByRoster()
+	return m.Quorate && m.node(id).State == joining && !m.quorumView().ProvesByRoster()
 }
 
 // AwaitsUnsaved reports whether the event would change anything.

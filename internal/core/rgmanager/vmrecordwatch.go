@@ -70,7 +70,7 @@ func (m *Manager) markUnwatched(name string, holder cluster.NodeID) {
 func (m *Manager) restoreUnwatched(marks map[string]unwatched) {
 	m.Unwatched = maps.Clone(marks)
 	for name, mark := range marks {
-		if m.protocol >= featureMarkedVersion && mark.Version.Compare(m.VMRecords[name].Version) > 0 {
+		if mark.Version.Compare(m.VMRecords[name].Version) > 0 {
 			m.setVMRecord(name, vmRecord{Version: mark.Version})
 		}
 	}

@@ -16,7 +16,7 @@ type Audit struct {
 	// Paths says why VMs cannot migrate from this node, by the name of the target.
 	Paths map[string]string `json:",omitempty"`
 	// HostUUID is libvirt's. It is empty if that is unknown, or if the cluster migrates no VMs by itself.
-	HostUUID string `json:",omitempty" since:"16"`
+	HostUUID string `json:",omitempty"`
 }
 
 // Equal reports whether two audits are identical.

@@ -81,7 +81,7 @@ const (
 // Problem is a need that a node does not meet.
 type Problem struct {
 	Need     Need
-	Cause    Cause `json:",omitempty" since:"16"`
+	Cause    Cause `json:",omitempty"`
 	Severity Severity
 	Text     string   // description for display; names the needed object, but neither the VM nor the node
 	Services []string `json:",omitempty"` // the affected VMs, sorted; empty means all VMs
@@ -128,36 +128,11 @@ func PortlessProblem(link string, services ...string) Problem {
 
 // IsPortless reports whether the problem is a PortlessProblem.
 func (p Problem) IsPortless() bool {
-	return p.Cause == CausePortless || p.Cause == "" && p.Severity == Failing && p.Text == portless15(p.Need.Name)
-}
-
-// portless15 is the text by which protocol 15 marks CausePortless.
-func portless15(link string) string {
-	return "VMs on " + link + " cannot reach the network (" + link + " has no uplink port)"
+	return p.Cause == CausePortless
 }
 
 // IsTree reports whether a full name is that of a <service>, and not of a VM.
 func IsTree(service string) bool { return strings.HasPrefix(service, "service:") }
-
-// Protocol15 returns the part of the report that release 0.8 knows.
-func (h NodeHealth) Protocol15() NodeHealth {
-	h.Problems = slices.Clone(h.Problems)
-	for i, p := range h.Problems {
-		if p.Cause == CausePortless {
-			h.Problems[i].Text = portless15(p.Need.Name)
-		}
-		h.Problems[i].Cause = ""
-	}
-	h.Services = maps.Clone(h.Services)
-	for name, facts := range h.Services {
-		facts.Disks = slices.Clone(facts.Disks)
-		for i := range facts.Disks {
-			facts.Disks[i].Size = 0
-		}
-		h.Services[name] = facts
-	}
-	return h
-}
 
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
 func DifferentCPUs(a, b string) bool { return a != b && a != "" && b != "" }

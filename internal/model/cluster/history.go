@@ -17,11 +17,11 @@ type Entry struct {
 	// Failure is the latest resource failure of the service during the operation, or nil.
 	Failure *ResourceFailure `json:"failure,omitempty"`
 	// Found is set if a start has found the service running on To, so that no node was chosen.
-	Found bool `json:"found,omitempty" since:"16"`
+	Found bool `json:"found,omitempty"`
 	// Version is the config_version that an update has proposed. Read it through Entry.NewVersion.
-	Version int `json:"config_version,omitempty" since:"16"`
+	Version int `json:"config_version,omitempty"`
 	// Fence is set for EntryFence since release 0.9. Read it through Entry.Fencing.
-	Fence *FenceReport `json:"fence,omitempty" since:"16"`
+	Fence *FenceReport `json:"fence,omitempty"`
 }
 
 // Redacted returns the entry with `redact` applied to the texts that can hold a program's output.

@@ -52,7 +52,7 @@ type ServiceDevice struct {
 	// Local is set if no other node can have this device.
 	Local bool `json:",omitempty"`
 	// Size is that of a shared device in bytes, or 0 if it is unknown.
-	Size int64 `json:",omitempty" since:"16"`
+	Size int64 `json:",omitempty"`
 }
 
 // DifferentDevices reports whether two identities are known to belong to different devices.
