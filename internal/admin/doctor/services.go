@@ -20,7 +20,8 @@ var foreign = []string{"corosync", "pacemaker"}
 func services(_ context.Context, h *host, out *notes) error {
 	for _, name := range foreign {
 		if h.starts(name) {
-			out.warn("systemctl disable --now "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
+			// Stopping either unit would shut down Pacemaker's guests.
+			out.warn("systemctl disable "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
 		}
 	}
 	if h.exists("/run/systemd/system") && !slices.ContainsFunc([]string{"cmand", "cman", "rgmanager"}, h.starts) {

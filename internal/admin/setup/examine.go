@@ -165,7 +165,8 @@ func AskBMC(ctx context.Context, f *fence.Fencer, n Node) (a Answer) {
 func otherCorosync(runDir string) (a Answer) {
 	pid, _ := proc.Daemon{LockFile: ringrules.LockFile}.PID() // cmand reports an unreadable lock when it starts
 	if pid != 0 && !proc.HasArgument(pid, filepath.Join(runDir, ringrules.ConfName)) {
-		a.Problems = []string{fmt.Sprintf("another corosync runs as process %d, so the host may be a node of a Pacemaker or Proxmox cluster; if it is not, run systemctl disable --now corosync", pid)}
+		a.Problems = []string{fmt.Sprintf("another corosync runs as process %d, so the host may be a node of a Pacemaker or Proxmox cluster; "+
+			"stopping it can shut down that cluster's guests, so see 'Hosts with Pacemaker' in /usr/share/doc/fangnetz/platforms.md", pid)}
 	}
 	return a
 }

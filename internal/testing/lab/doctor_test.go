@@ -122,7 +122,7 @@ func (s *story) doctorFindsFaults(t *testing.T) {
 		{"warning", h.ClusterName(), "autostart", "vm:vm2", "virsh autostart --disable vm2"},
 		{"warning", h.ClusterName(), "lvm", "lvmlockd", ""},
 		{"error", h.ClusterName(), "iscsi", "iqn.2010-02.com.example:gone", "--login"},
-		{"warning", h.ClusterName(), "services", "corosync.service is enabled", "systemctl disable --now corosync"},
+		{"warning", h.ClusterName(), "services", "corosync.service is enabled", "systemctl disable corosync"},
 		{"warning", h.ClusterName(), "watchdog", "RuntimeWatchdogSec=30", ""},
 		{"warning", h.ClusterName(), "modes", "mode 0666", ""},
 		{"error", s.host1.ClusterName(), "ssh", "cannot migrate from this node to " + h.ClusterName(), "ssh-copy-id"},
