@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -13,12 +12,9 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// stableInodes are the file systems whose inode numbers come from the server. CIFS can make up its own.
-var stableInodes = []string{"nfs", "nfs4", "ceph", "fuse.glusterfs"}
-
 // shareOf identifies a file on a network file system. The result is zero if that fails.
 func (s *Survey) shareOf(ctx context.Context, f file) vmrecord.Share {
-	if isNetwork := f.mount.Served() || strings.HasPrefix(f.mount.Type, "fuse."); !isNetwork || f.mode != unix.S_IFREG {
+	if !f.mount.Remote() || f.mode != unix.S_IFREG {
 		return vmrecord.Share{}
 	}
 	share, _ := guard(ctx, s, mountTarget(f.mount, f.path, false), s.Limit, func() (vmrecord.Share, error) {
@@ -31,7 +27,7 @@ func (s *Survey) shareOf(ctx context.Context, f file) vmrecord.Share {
 			return vmrecord.Share{}, err
 		}
 		share := vmrecord.Share{Source: sourceOf(f.mount), Inode: st.Ino, Changed: st.Ctime.Sec*1000 + int64(st.Ctime.Nsec)/1e6}
-		if slices.Contains(stableInodes, f.mount.Type) {
+		if f.mount.HasServerInodes() {
 			share.Type = f.mount.Type
 		}
 		return share, nil

@@ -19,6 +19,7 @@ const (
 	NodeNotMember   Code = "node_not_member"
 	FencingFailed   Code = "fencing_failed"
 	Duplicate       Code = "service_duplicate"
+	DataDamaged     Code = "data_damaged"
 	ServiceDown     Code = "service_down"
 	ServiceBlocked  Code = "service_blocked"
 	ServiceFailed   Code = "service_failed"
@@ -100,6 +101,7 @@ var Kinds = []Kind{
 	{NodeNotMember, Warning, bootDelay, lasting, "Start cmand there, unless it is joining or leaving.", "ssh SUBJECT systemctl status cmand", ofCluster},
 	{FencingFailed, Critical, IncidentDelay, lasting, "Repair the fence device. Or switch the node off yourself, and then run fence_ack_manual. If the node is not off, that runs its guests twice.", "fence_tool ls -n", ofCluster},
 	{Duplicate, Critical, 0, lasting, "Stop all but one instance immediately (virsh destroy for a VM), then check its file systems.", "", ofCluster},
+	{DataDamaged, Critical, 0, lasting, "Check the guest's file systems and data, or restore a backup. Then dismiss this alarm.", "", ofCluster},
 	{ServiceDown, Critical, IncidentDelay, lasting, "Fix the cause, then enable the service.", "clusvcadm -e SUBJECT", ofService},
 	{ServiceBlocked, Critical, IncidentDelay, lasting, "Check fencing, and cmand and libvirt on that node.", "fence_tool ls -n", ofService},
 	{ServiceFailed, Critical, IncidentDelay, lasting, "Stop its remaining resources on its last node. Then disable the service, and enable it again.", "", ofService},

@@ -68,6 +68,10 @@ func (l *lister) services() {
 		}
 	}
 	for _, m := range l.Members {
+		for _, d := range m.Damage {
+			a := l.addService(DataDamaged, d.Service, "the data of "+d.Service+" may be damaged").because(d.Text)
+			a.Command = "ssh " + cluster.ShellWord(m.Name) + " cmand record dismiss " + cluster.ShellWord(cluster.ShellWord(d.Service))
+		}
 		if names := behind[m.ID]; len(names) > 0 {
 			a := l.addNode(RecordBehind, m.Name, m.Name+" lacks the current record of "+cluster.Abbreviate(names))
 			a.Affects, a.Explained = names, !usable(m)
@@ -89,6 +93,8 @@ func (l *lister) incident(s cluster.Service) {
 		a.Action = "It may still be running on " + l.nodeName(s.LastOwner) + ". Stop its remaining resources there. Then disable the service, and enable it again."
 	case a.Code == ServiceDown && l.Manager.Locked: // clusvcadm -e is refused
 		a.Action, a.Command = "No service starts until you unlock the cluster.", kindOf(Locked).Command
+	case s.Discrepancy != "":
+		a.Action, a.Command = discrepancyAdvice(s)
 	case s.AwaitsCapacity:
 		a.Action, a.Command = "Stop or move another service, or add a node.", ""
 	case s.Suspended:
@@ -99,6 +105,21 @@ func (l *lister) incident(s cluster.Service) {
 		a.Action = "The cluster restarts a hung guest after fault_timeout, by default a minute. To act sooner, look at its console and reset it."
 	}
 	a.plannedIf(l.Manager.Stopping && a.Code == ServiceDown)
+}
+
+func discrepancyAdvice(s cluster.Service) (action, command string) {
+	restart := "clusvcadm -R " + cluster.ShellWord(s.Name)
+	switch s.Discrepancy {
+	case cluster.GuestForgotten:
+		return "Do not start it with virsh. After a downgrade of libvirt, install the newer version again. Otherwise restart the VM, which shuts the guest down first.", restart
+	case cluster.ForgottenAndReplaced:
+		return "A restart or failover would lose the guest's data on that disk. First put the former image back, or save the data from inside the guest. " +
+			"Then run " + restart + ".", ""
+	case cluster.DiskReplaced:
+		return "A restart or failover would lose the guest's data on that disk. To keep it, put the former image back, or copy it with clusvcadm --move-disk. " +
+			"To use the new image instead, run " + restart + ".", ""
+	}
+	return "Restart the VM. With fault_timeout, the cluster does that for a paused guest.", restart
 }
 
 func (l *lister) guestChecks(s cluster.Service) {

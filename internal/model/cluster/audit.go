@@ -17,11 +17,13 @@ type Audit struct {
 	Paths map[string]string `json:",omitempty"`
 	// HostUUID is libvirt's. It is empty if that is unknown, or if the cluster migrates no VMs by itself.
 	HostUUID string `json:",omitempty"`
+	// Damage has the node's reports that no administrator has dismissed.
+	Damage []Damage `json:",omitempty" since:"17"`
 }
 
 // Equal reports whether two audits are identical.
 func (a Audit) Equal(b Audit) bool {
-	sameResults := maps.Equal(a.BMCs, b.BMCs) && maps.Equal(a.Tests, b.Tests) && maps.Equal(a.Paths, b.Paths)
+	sameResults := maps.Equal(a.BMCs, b.BMCs) && maps.Equal(a.Tests, b.Tests) && maps.Equal(a.Paths, b.Paths) && slices.Equal(a.Damage, b.Damage)
 	return sameResults && a.Host == b.Host && a.Testing == b.Testing && a.HostUUID == b.HostUUID
 }
 

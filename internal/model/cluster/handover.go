@@ -26,13 +26,24 @@ type Leftover int
 const (
 	LeaveCopy Leftover = iota
 	ResumeCopy
+	PauseCopy
 	EndCopy
 )
 
-// Leftover returns what to do with the source's copy. A running copy is always left alone. After the handover, only an
-// administrator can have resumed it.
+// resumedByLibvirt is the reason of a guest whose migration a new libvirtd has found canceled.
+const resumedByLibvirt = "migration canceled"
+
+// RanAgain reports whether the source's copy runs although it was handed over. Any other reason belongs to a later run.
+func (h Handover) RanAgain(source VM) bool {
+	resumed := source.State == "running" && (source.Reason == resumedByLibvirt || source.Reason == "unpaused")
+	return resumed && !h.SourceMayResume()
+}
+
+// Leftover returns what to do with the source's copy. A copy that an administrator has resumed is left alone.
 func (h Handover) Leftover(source VM) Leftover {
 	switch {
+	case h.RanAgain(source) && source.Reason == resumedByLibvirt:
+		return PauseCopy
 	case !source.Running || source.State != "paused":
 		return LeaveCopy
 	case !h.SourceMayResume():

@@ -19,3 +19,18 @@ func TestLeftover(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyThatHasRunAgain(t *testing.T) {
+	for reason, want := range map[string]struct {
+		told     bool
+		leftover Leftover
+	}{"migration canceled": {true, PauseCopy}, "unpaused": {true, LeaveCopy}, "booted": {}, "migrated": {}} {
+		source := VM{Running: true, State: "running", Reason: reason}
+		if told, leftover := HandoverSent.RanAgain(source), HandoverSent.Leftover(source); told != want.told || leftover != want.leftover {
+			t.Errorf("%s: RanAgain = %v, Leftover = %v; want %+v", reason, told, leftover, want)
+		}
+		if HandoverPending.RanAgain(source) || HandoverRefused.Leftover(source) != LeaveCopy {
+			t.Errorf("%s: a guest that was never handed over is suspected", reason)
+		}
+	}
+}

@@ -125,6 +125,8 @@ type Member struct {
 	ClockOffset  *int64 `json:"clock_offset,omitempty"` // offset from the clock of most members, in ms; nil if unknown
 	// Flapping is set if the node has been lost three times in the last hour, without being fenced.
 	Flapping bool `json:"flapping,omitempty"`
+	// Damage has the events that this node has found, and that may have harmed the data of a VM.
+	Damage []Damage `json:"damage,omitempty"`
 	// Restarting is set while the members wait for the node's cmand to restart. Its services keep running.
 	Restarting bool `json:"restarting,omitempty"`
 	// Problem explains why the node gets no services although its cmand is running, such as failed
@@ -158,6 +160,8 @@ type Service struct {
 	Incident *Incident `json:"incident,omitempty"`
 	// Suspended is set while an administrator has paused the VM, for example with virsh suspend.
 	Suspended bool `json:"suspended,omitempty"`
+	// Discrepancy is set if libvirt or a path is wrong about the running VM. Incident has the details.
+	Discrepancy DiscrepancyKind `json:"discrepancy,omitempty"`
 	// Record is the replication status of the VM's record, which holds its definition, UEFI variables and
 	// similar state. It is nil if there is no record.
 	Record *RecordStatus `json:"record,omitempty"`

@@ -38,6 +38,8 @@ type Health struct {
 	Off string
 	// Fault is set for a VM that exists but does not work. Detail describes it.
 	Fault Fault
+	// Discrepancy is set if libvirt or a path is wrong about a running VM.
+	Discrepancy Discrepancy
 	// Active is set if a probe of the VM's storage fails, but the guest has recently completed disk requests.
 	Active bool
 	// ProgramFailed is set if the VM is running and OK is false only because its status_program failed.
@@ -60,7 +62,7 @@ const Undefined = "undefined"
 
 // Suspended reports whether an administrator has paused the guest, which then stays paused.
 func (m VM) Suspended() bool {
-	return m.State == "paused" && (m.Reason == "user" || m.Reason == "from snapshot")
+	return m.State == "paused" && (m.Reason == "user" || m.Reason == "from snapshot" || m.Forgotten())
 }
 
 // InTransition reports whether libvirt is starting the domain or has paused it for a migration. Either may still
@@ -68,3 +70,14 @@ func (m VM) Suspended() bool {
 func (m VM) InTransition() bool {
 	return m.State == "paused" && (m.Reason == "migrating" || m.Reason == "starting up")
 }
+
+const forgottenReason = "forgotten by libvirtd"
+
+// AsForgotten returns the state of a VM whose QEMU runs although libvirt calls it off.
+func (m VM) AsForgotten() VM {
+	m.Running, m.State, m.Reason = true, "no state", forgottenReason
+	return m
+}
+
+// Forgotten reports whether the state is a result of AsForgotten.
+func (m VM) Forgotten() bool { return m.Reason == forgottenReason }

@@ -51,6 +51,15 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		return nil, Soon, err
 	}
 	name, located := svc.FullName(), true
+	k.notePivots(svc, local, stored)
+	if movedOn := !role.Holder && !local.Running; movedOn {
+		if local.Exists {
+			k.noteUnseenPivots(svc, local)
+		}
+		if base.Version == role.Version {
+			k.Store.dropRecorded(name, stored)
+		}
+	}
 	wentBack := !local.Running && !role.OnlySource && k.Store.lost(name, role.Version) && !k.isInstalled(svc, local, role.Version)
 	switch {
 	case role.Holder && !wentBack && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:

@@ -32,6 +32,8 @@ type ImageStorage struct {
 	// Size is that of a shared block device, in bytes. Releases before 0.9 write neither this field nor Share.
 	Size  int64 `json:",omitempty"`
 	Share Share `json:",omitzero"`
+	// NotOpen is set if the VM runs on this node, but not on the file that was found. It is not stored.
+	NotOpen bool `json:"-"`
 }
 
 // spansNodes reports whether the storage is known to be shared or replicated.

@@ -40,6 +40,7 @@ type Local struct {
 	Record
 	Exists  bool // libvirt knows the domain
 	Running bool
+	Paused  bool
 	// InTransition is set while libvirt is starting, migrating or snapshotting the domain; the record is then empty.
 	InTransition bool
 	// Modified is when the domain was last edited, or the present time for a running VM, in

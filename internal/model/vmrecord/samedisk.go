@@ -77,7 +77,7 @@ func (p ImageStorage) checkSameDisk(image string, found ImageStorage) error {
 
 // placeOnly returns the storage without what only the holder can tell.
 func (p ImageStorage) placeOnly() ImageStorage {
-	p.Size, p.Share = 0, Share{}
+	p.Size, p.Share, p.NotOpen = 0, Share{}, false
 	return p
 }
 
@@ -85,7 +85,8 @@ func (p ImageStorage) placeOnly() ImageStorage {
 // a cold move to another share, but never a return to an older copy. It follows a shrink only if the holder has seen the
 // full size before, because an edit can make a node the holder that has missed the growth.
 func (p ImageStorage) following(found ImageStorage, running, sawFullSize bool) ImageStorage {
-	if found.Kind != SharedStorage || p.Device.Differs(found.Device) || p.Share.isAhead(found.Share) {
+	otherDisk := found.NotOpen || p.Device.Differs(found.Device) || p.Share.isAhead(found.Share)
+	if found.Kind != SharedStorage || otherDisk {
 		return p
 	}
 	if found.Size != 0 && (running || sawFullSize) {

@@ -37,6 +37,7 @@ type Store struct {
 	stored       map[string]cluster.RecordVersion // the versions on disk, by service
 	fingerprints map[string]fingerprint           // UUID and disk images of each stored record, by service
 	basis        map[string][]generation          // see basis.go
+	pivots       map[string]pivots                // see pivot.go
 	unsaved      map[string]Encoded               // received but not yet written; newer than stored
 	received     chan struct{}                    // closed and replaced by Receive, to wake Await
 }
@@ -44,7 +45,7 @@ type Store struct {
 // Open reads the index of the store. The store is usable even if Open returns an error: it then lacks the
 // unreadable records, and other nodes send them again.
 func Open(files Files, local cluster.NodeID) (*Store, error) {
-	s := &Store{files: files, local: local, writing: make(chan struct{}, 1), fingerprints: map[string]fingerprint{},
+	s := &Store{files: files, local: local, writing: make(chan struct{}, 1), fingerprints: map[string]fingerprint{}, pivots: map[string]pivots{},
 		stored: map[string]cluster.RecordVersion{}, basis: map[string][]generation{}, unsaved: map[string]Encoded{}, received: make(chan struct{})}
 	services, failed := files.Services()
 	for _, service := range services {
@@ -54,7 +55,7 @@ func Open(files Files, local cluster.NodeID) (*Store, error) {
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			failed = errors.Join(failed, err)
 		}
-		failed = errors.Join(failed, s.loadBasis(service, e))
+		failed = errors.Join(failed, s.loadBasis(service, e), s.loadPivots(service))
 	}
 	return s, failed
 }

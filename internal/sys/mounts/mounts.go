@@ -131,3 +131,11 @@ func Missing(root, path string) string {
 	}
 	return ""
 }
+
+// Remote reports whether a server or a FUSE program provides the files.
+func (m Mount) Remote() bool { return m.Served() || strings.HasPrefix(m.Type, "fuse.") }
+
+// HasServerInodes reports whether the inode numbers come from the server. CIFS can make up its own.
+func (m Mount) HasServerInodes() bool {
+	return slices.Contains([]string{"nfs", "nfs4", "ceph", "fuse.glusterfs"}, m.Type)
+}
