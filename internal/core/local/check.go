@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -85,7 +86,9 @@ func (c *Core) check(name string) (a Check, due bool) {
 	a = Check{On: c.local, Service: name, Deep: svc.VM.StatusProgram != "" && past(c.checks.deep[name], svc.VM.DeepInterval)}
 	interval := svc.VM.StatusInterval
 	a.Disks, a.Suspect = m.DiskQuery(name)
-	if inDoubt := a.Suspect || m.Fault(name).OfRequests() || m.Services[name].Impairment.Active || c.checks.silent[name]; inDoubt {
+	known := m.Services[name].Impairment
+	mayChange := known.Fault.OfRequests() || known.Active || known.Discrepancy.Kind != ""
+	if inDoubt := a.Suspect || mayChange || c.checks.silent[name]; inDoubt {
 		interval = min(interval, suspectInterval)
 	}
 	return a, c.checks.running[name] == nil && (a.Deep || past(c.checks.last[name], interval))
@@ -142,6 +145,9 @@ func (c *Core) recheck(name string) {
 	c.checkNext()
 }
 
+// Doubt makes the status check of a service due at the next poll.
+func (c *Core) Doubt(service string) { delete(c.checks.last, service) }
+
 // recheckTroubled checks the services that had a problem. The manager may have lost that report with its state.
 func (c *Core) recheckTroubled() {
 	for _, name := range slices.Sorted(maps.Keys(c.checks.logged)) {
@@ -194,7 +200,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	if fault := c.replica.Manager().Fault(a.Service); end.Err != nil && (fault.OfRequests() || fault == cluster.FaultHung) {
 		c.reportFault(a.Service, t.records[a.Service].Op, cluster.Health{}) // the guest may work again
 	}
-	output, text := c.checks.logged[a.Service], end.Health.Detail
+	output, text := c.checks.logged[a.Service], cmp.Or(end.Health.Discrepancy.Detail, end.Health.Detail)
 	if end.Err != nil {
 		text = "status check got no answer: " + end.Err.Error()
 	}

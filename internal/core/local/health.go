@@ -53,6 +53,9 @@ const healthResend = time.Second
 func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
 	m := c.replica.Manager()
 	report := rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Active: h.Active, Detail: c.Conf().Secrets.Redact(h.Detail)}
+	if m.ReportsDiscrepancies() {
+		report.Discrepancy = cluster.Discrepancy{Kind: h.Discrepancy.Kind, Detail: c.Conf().Secrets.Redact(h.Discrepancy.Detail)}
+	}
 	if m.IsNews(report) {
 		c.multicast(report)
 	}

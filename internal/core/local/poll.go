@@ -180,6 +180,8 @@ func (c *Core) polled(t *Task, seen Polled) {
 				health.Detail, health.Off = vm.State+", "+vm.Reason, vm.Reason
 			}
 			c.broken(name, before.Op, health)
+		case vm.Forgotten() && before.Started && before.Owner == c.local && !m.Services[name].Impairment.Discrepancy.Kind.Forgotten():
+			c.recheck(name)
 		case vm.InTransition():
 			// The VM does not run here yet.
 		case !m.Expects(c.local, name, vm.Running):

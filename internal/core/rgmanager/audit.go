@@ -26,8 +26,19 @@ func (m *Manager) storeTestResults(ev Event) {
 	case FenceChecked:
 		m.fenceChecked(ev)
 	case Audited:
+		if !m.ReportsDamage() {
+			ev.Audit.Damage = nil
+		}
 		m.node(ev.Node).Audit = &ev.Audit
 	}
+}
+
+// damage returns the latest reports of a node, also while it is away.
+func (n *node) damage() []cluster.Damage {
+	if n.Audit == nil {
+		return nil
+	}
+	return n.Audit.Damage
 }
 
 // Audits returns the latest audit of each member. Callers must not modify their maps.

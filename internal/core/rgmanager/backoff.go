@@ -82,7 +82,8 @@ func (m *Manager) awaitsRetry(s *service) bool {
 }
 
 func (m *Manager) awaitsResume(s *service) bool {
-	paused := s.Impairment.pausedByStorage() && m.unattended(s) && len(s.DuplicateOn) == 0
+	mayContinue := s.Impairment.pausedByStorage() && !s.Impairment.pausedForGood()
+	paused := mayContinue && m.unattended(s) && len(s.DuplicateOn) == 0
 	return paused && m.node(s.Owner).hasReported() && !m.hasProblem(s, s.Owner, isStorageFault)
 }
 

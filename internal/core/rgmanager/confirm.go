@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"slices"
 	"time"
 
 	"fangnetz/internal/core/fencewait"
@@ -113,6 +114,12 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 	// A victim of watchdog fencing does not count as powered off: the watchdog kills the workloads, and
 	// resets the host only if that fails.
 	own := v.Watchdog
-	m.confirmDown(id)
+	m.confirmDown(id, filter(m.order, func(s *service) bool { return own && m.unknownToWatchdog(s, id) })...)
 	n.ConfirmedOff, n.SelfFenced = n.ConfirmedOff && !own, own
+}
+
+// unknownToWatchdog reports whether a VM was added after a lost node had last reported it as an unmanaged guest.
+func (m *Manager) unknownToWatchdog(s *service, id cluster.NodeID) bool {
+	added := m.protocol >= featureSelfFenced && s.State == cluster.Uninitialized
+	return added && slices.ContainsFunc(m.node(id).Size.Unmanaged, func(g cluster.Guest) bool { return g.Running && "vm:"+g.Name == s.name })
 }

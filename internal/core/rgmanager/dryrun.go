@@ -24,7 +24,7 @@ func (m *Manager) Try(r Request, predictFailure func(Action) string) (cluster.Re
 // TryInTurn returns a function like Try for consecutive requests. Each request sees the state that the
 // previous one left.
 func (m *Manager) TryInTurn(predictFailure func(Action) string) func(Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
-	t, first := &dryRun{predictFailure: predictFailure}, true
+	t, first := &dryRun{predictFailure: predictFailure, stopWarnings: m.replacedImages()}, true
 	state, err := m.Snapshot()
 	if err == nil {
 		t.m, err = Restore(state)
@@ -62,6 +62,8 @@ type dryRun struct {
 	facts map[cluster.NodeID]cluster.RebootFacts
 	todo  []Action
 	reply *Reply
+	// stopWarnings holds, by service, what its stop would cost.
+	stopWarnings map[string]string
 }
 
 // failure returns why an operation is predicted to fail, or "" if it would succeed.
@@ -87,6 +89,17 @@ func (t *dryRun) warnOfDefect(a Start) {
 
 // step applies an event to the copy and collects the resulting actions.
 func (t *dryRun) step(ev Event) { t.take(t.m.Step(ev)) }
+
+// replacedImages returns the warning for the stop of each VM whose image was replaced.
+func (m *Manager) replacedImages() map[string]string {
+	warnings := map[string]string{}
+	for _, s := range m.order {
+		if d := s.Impairment.Discrepancy; d.Kind.Replaced() {
+			warnings[s.name] = s.name + ": the next start would lose the guest's data on a disk: " + d.Detail
+		}
+	}
+	return warnings
+}
 
 // run completes operations until the request is answered or none is left.
 func (t *dryRun) run() {
@@ -154,6 +167,8 @@ func (t *dryRun) take(actions []Action) {
 				t.NotReady = true
 			} else if start, ok := a.(Start); ok {
 				t.warnOfDefect(start)
+			} else if stop, ok := a.(Stop); ok && t.stopWarnings[stop.Service] != "" {
+				t.Warnings = append(t.Warnings, t.stopWarnings[stop.Service])
 			}
 			t.todo = append(t.todo, a)
 		case Fence:

@@ -177,6 +177,8 @@ type (
 		VMsUnknown bool `json:",omitempty"`
 		// OffVMs are the sorted VMs that the process table has ruled out instead.
 		OffVMs []string `json:",omitempty"`
+		// Starting has those of Running whose start may still fail.
+		Starting []string `json:",omitempty" since:"17"`
 	}
 
 	// Broken reports that a service has failed on the node where it should be running.

@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"fangnetz/internal/core/placement"
@@ -30,11 +31,16 @@ type Impaired struct {
 	Fault   cluster.Fault
 	Detail  string
 	Active  bool `json:",omitempty"` // as in cluster.Health
+
+	Discrepancy cluster.Discrepancy `json:",omitzero" since:"17"`
 }
 
 func (Impaired) kind() string { return "impaired" }
 
 func (e Impaired) String() string {
+	if e.Discrepancy.Kind != "" {
+		return fmt.Sprintf("impaired %s on %d: %s", e.Service, e.Node, e.Discrepancy.Detail)
+	}
 	if e.Fault == "" {
 		return fmt.Sprintf("working %s on %d", e.Service, e.Node)
 	}
@@ -51,6 +57,13 @@ type impairment struct {
 	Overdue bool `json:",omitempty"`
 	// Active is set if the guest completes disk requests although a probe of its storage fails.
 	Active bool `json:",omitempty"`
+
+	Discrepancy cluster.Discrepancy `json:",omitzero" since:"17"`
+}
+
+// pausedForGood reports whether a guest is paused on a handle that will never work again, while a new one would.
+func (i impairment) pausedForGood() bool {
+	return i.Fault == cluster.FaultIO && i.Discrepancy.Kind == cluster.DiskStale
 }
 
 func (i impairment) pausedByStorage() bool {
@@ -65,6 +78,9 @@ func (m *Manager) impaired(ev Impaired) {
 	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {
 		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, reason.Shorten(ev.Detail)
 		s.Impairment.Active = ev.Active
+		if m.ReportsDiscrepancies() {
+			s.Impairment.Discrepancy = cluster.Discrepancy{Kind: ev.Discrepancy.Kind, Detail: reason.Shorten(ev.Discrepancy.Detail)}
+		}
 		s.Impairment.Overdue = s.Impairment.Overdue && ev.Fault.OfRequests()
 	}
 }
@@ -72,7 +88,7 @@ func (m *Manager) impaired(ev Impaired) {
 // IsNews reports whether a report differs from what the manager knows about the VM.
 func (m *Manager) IsNews(ev Impaired) bool {
 	known := m.Services[ev.Service].Impairment
-	return known.Fault != ev.Fault || known.Active != ev.Active
+	return known.Fault != ev.Fault || known.Active != ev.Active || known.Discrepancy.Kind != ev.Discrepancy.Kind
 }
 
 // Fault returns the fault that the owner of a VM has reported. A VM that has left cluster.conf has none.
@@ -131,6 +147,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 	}
 	on, r := s.MayRun[0], noRemedy
 	requested := s.StopRequested || s.StoppedBy == stop || s.StoppedBy == disable || s.StoppedBy == remove
+	needsRestart := s.Impairment.Fault == cluster.FaultWatchdog || m.hangs(s) || s.Impairment.pausedForGood()
 	switch {
 	case s.State == cluster.Failed && !requested:
 		r = fenceOwner
@@ -141,7 +158,7 @@ func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 		return restartGuest, on
 	case m.lostDisks(s, on):
 		r = restartElsewhere
-	case (s.Impairment.Fault == cluster.FaultWatchdog || m.hangs(s)) && m.ready().Has(on):
+	case needsRestart && m.ready().Has(on):
 		return restartGuest, on
 	case m.ownerFault(s):
 		r = moveAway
@@ -221,7 +238,8 @@ func (m *Manager) faultTimedOut(s *service) {
 	case r == fenceOwner:
 		m.begin(s, m.remedyJob(s, job{Kind: stop, Origin: s.MayRun[0], Why: reason.New(whyStopRepeated)}))
 	case r == restartGuest:
-		m.begin(s, m.remedyJob(s, job{Kind: recovery, Origin: s.Owner, Hung: m.hangs(s), Why: reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)}))
+		detail := strings.TrimSuffix(s.Impairment.Detail+"; "+s.Impairment.Discrepancy.Detail, "; ")
+		m.begin(s, m.remedyJob(s, job{Kind: recovery, Origin: s.Owner, Hung: m.hangs(s), Why: reason.New(whyStatusCheck, m.nodeName(s.Owner), detail)}))
 	default:
 		m.prompt(s).fault = true
 	}

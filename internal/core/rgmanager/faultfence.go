@@ -207,11 +207,23 @@ func (m *Manager) advanceEvictions() {
 				m.vacate(s)
 			}
 		}
-		waits := func(s *service) bool { return s.MayRun.Has(id) && s.Job != nil || m.worksOn(s, id) }
+		waits := func(s *service) bool {
+			inProgress := s.MayRun.Has(id) && s.Job != nil
+			return (inProgress || m.worksOn(s, id)) && !m.startHangs(s, id)
+		}
 		if !slices.ContainsFunc(m.order, waits) {
 			m.evict(id)
 		}
 	}
+}
+
+// startHangs reports whether a node's storage holds up the start of a VM, or the stop after that start has failed.
+func (m *Manager) startHangs(s *service, id cluster.NodeID) bool {
+	j := s.Job
+	if m.protocol < featureHungStarts || j == nil || j.Node != id {
+		return false
+	}
+	return (j.Phase == starting || j.Phase == cleaning) && m.hasProblem(s, id, isHungStorage)
 }
 
 // savedFromEviction reports whether fault_fencing moves a service away first. It moves a <service> only if it fences
@@ -251,7 +263,7 @@ func (m *Manager) evict(id cluster.NodeID) {
 	c.Evicted = true
 	if s := m.Services[c.For]; s.isTree() {
 		s.Trials.StopUnreliable, by = true, id
-	} else if m.conf.HasWitness() { // after an eviction, the victim could win the witness
+	} else if couldWinWitness := m.conf.HasWitness(); couldWinWitness || m.wouldRejoinBlocked(s, id) {
 		by = id
 	}
 	why := reason.New(whyEvicted, c.For)
@@ -265,6 +277,13 @@ func (m *Manager) evict(id cluster.NodeID) {
 	}
 	m.do(Evict{On: by, Victim: id, Reset: by == id})
 	m.startTimer(m.conf.RingTimeout()+GraceTime, evictTimer, id)
+}
+
+// wouldRejoinBlocked reports whether an eviction would only repeat itself. The node cannot end a VM on hung storage, and
+// its next cmand would rejoin before the watchdog, its only fence device, resets it.
+func (m *Manager) wouldRejoinBlocked(s *service, id cluster.NodeID) bool {
+	blocked := s.State == cluster.Failed && m.hasProblem(s, id, isHungStorage)
+	return m.protocol >= featureHungStarts && blocked && m.watchdogMethod(id) == 0
 }
 
 // recoverFailed moves a service from failed to stopped, so that it can start again. Its stop has failed on a node

@@ -67,6 +67,9 @@ func (m *Manager) impairedCause(s *service) string {
 	} else if s.State == cluster.Started && s.Backoff.Attempts > 0 && s.Job == nil {
 		causes = append(causes, "it has just been resumed after an I/O error")
 	}
+	if d := s.Impairment.Discrepancy; d.Kind != "" {
+		causes = append(causes, "on "+m.nodeName(s.Owner)+", "+d.Detail)
+	}
 	if s.State == cluster.Started && m.hasProblem(s, s.Owner, harmsRunningVM) {
 		causes = append(causes, "on "+m.nodeName(s.Owner)+", "+m.problems(s, s.Owner, harmsRunningVM))
 	}

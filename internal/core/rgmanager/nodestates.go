@@ -32,11 +32,14 @@ type NodeStates struct {
 	FabricFenced map[cluster.NodeID]string `json:"CutOff,omitempty"`
 	// Failed lists the unfenced nodes that the members have seen fail.
 	Failed cluster.NodeIDs `json:",omitempty"`
+	// SelfFenced lists the nodes that are down only by their watchdogs, and may still run unmanaged guests.
+	SelfFenced cluster.NodeIDs `json:",omitempty" since:"17"`
 }
 
 // Equal reports whether two attendances are the same.
 func (a NodeStates) Equal(b NodeStates) bool {
-	return a.Ring == b.Ring && maps.Equal(a.Nodes, b.Nodes) && maps.Equal(a.FabricFenced, b.FabricFenced) && slices.Equal(a.Failed, b.Failed)
+	sameFencing := maps.Equal(a.FabricFenced, b.FabricFenced) && slices.Equal(a.Failed, b.Failed) && slices.Equal(a.SelfFenced, b.SelfFenced)
+	return a.Ring == b.Ring && maps.Equal(a.Nodes, b.Nodes) && sameFencing
 }
 
 // LastKnown is what a starting cmand knows about its latest quorum, and about its own absence since.
@@ -81,6 +84,9 @@ func (m *Manager) NodeStates() NodeStates {
 		a.Nodes[id] = m.presence(id)
 		if n := m.node(id); n.SeenToFail && n.victim() {
 			a.Failed = a.Failed.With(id)
+		}
+		if m.node(id).SelfFenced {
+			a.SelfFenced = a.SelfFenced.With(id)
 		}
 		if n := m.node(id); n.down() && n.fabricFenced() {
 			a.FabricFenced[id] = n.BootID
@@ -132,6 +138,9 @@ func (m *Manager) keepLastKnown(ev View) {
 	}
 	for id, r := range m.LastKnown {
 		r.NodeStates.Failed = nil // SeenToFail holds it now
+		if m.protocol < featureSelfFenced {
+			r.NodeStates.SelfFenced = nil
+		}
 		m.LastKnown[id] = r
 	}
 }
@@ -156,7 +165,7 @@ func (m *Manager) restoreDownNodes() {
 			}
 			n := m.node(id)
 			m.setNodeState(id, down)
-			n.ConfirmedOff = was == PresenceFenced
+			n.ConfirmedOff, n.SelfFenced = was == PresenceFenced, r.NodeStates.SelfFenced.Has(id)
 			if boot, fabricFenced := r.NodeStates.FabricFenced[id]; fabricFenced {
 				n.BootID = boot
 				n.apply(onFenced)

@@ -138,7 +138,8 @@ func (m *Manager) hasPin(s *service, p pin) bool {
 		return m.Now < s.Load.RestsUntil
 	case pinUnsettled:
 		unmeasured := s.Load.Samples == 0 || s.Demand.Memory == 0
-		return unmeasured || s.Home != 0 || s.booting() || s.Impairment.Fault != ""
+		impaired := s.Impairment.Fault != "" || s.Impairment.Discrepancy.Kind != ""
+		return unmeasured || s.Home != 0 || s.booting() || impaired
 	}
 	return false
 }

@@ -116,6 +116,9 @@ func (m *Manager) probed(ev Probed) {
 		if (booted || expelled) && !runs {
 			m.recoverFailed(s, ev.Node)
 		}
+		if m.protocol >= featureOpenStarts && slices.Contains(ev.Starting, s.name) {
+			m.answerOpenStart(s, ev.Node)
+		}
 		m.applyProbe(s, ev.Node, runs)
 		m.updateDefinition(s, ev.Node, ev.Definitions[s.name])
 	}
@@ -133,6 +136,18 @@ func (m *Manager) probed(ev Probed) {
 		return
 	}
 	m.evaluate()
+}
+
+// answerOpenStart answers the request of a start that has outlasted its cmand. The VM then counts as started, and its
+// status checks show the result.
+func (m *Manager) answerOpenStart(s *service, id cluster.NodeID) {
+	j := s.Job
+	if j == nil || j.Request == nil || j.Phase != starting || j.Node != id {
+		return
+	}
+	m.do(Reply{On: j.Request.From, ID: j.Request.ID, Result: cluster.TryAgain, Owner: id,
+		Problem: "cmand was restarted on " + m.nodeName(id) + ", and libvirtd has not yet completed the start; check clustat"})
+	j.Request, j.FollowsRequest = nil, true
 }
 
 // nodeAvailable starts and moves the services that were waiting for a node.

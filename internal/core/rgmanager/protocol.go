@@ -1,11 +1,22 @@
 package rgmanager
 
+import "fangnetz/internal/model/cluster"
+
 // OldestProtocol and NewestProtocol are the range of protocol versions that this release supports. A version
 // defines the events, the replicated state and the decisions made from them. The cluster uses the newest
 // version that all members support (View.Protocol).
 const (
 	OldestProtocol = 16 // release 0.9.0
 	NewestProtocol = 17 // release 0.10.0
+)
+
+// The features of protocol 17.
+const (
+	featureDiscrepancies = 17 // the owner reports where libvirt or a path is wrong about a guest, and a stale one is restarted
+	featureDamage        = 17 // the members report past events that may have harmed the data of a VM
+	featureOpenStarts    = 17 // a request does not succeed by a start that libvirtd is still working on
+	featureHungStarts    = 17 // fault_fencing does not wait for a start on hung storage
+	featureSelfFenced    = 17 // a watchdog rules out no VM that was added in its node's absence, also after a restart of cmand
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -15,5 +26,31 @@ func (m *Manager) speak(protocol int) {
 	}
 	if protocol != 0 {
 		m.protocol = protocol
+	}
+	if m.protocol < NewestProtocol {
+		m.dropProtocol17()
+	}
+}
+
+// ReportsDiscrepancies reports whether all members support featureDiscrepancies.
+func (m *Manager) ReportsDiscrepancies() bool { return m.protocol >= featureDiscrepancies }
+
+// ReportsDamage reports whether all members support featureDamage.
+func (m *Manager) ReportsDamage() bool { return m.protocol >= featureDamage }
+
+// dropProtocol17 clears the state that protocol 16 cannot represent.
+func (m *Manager) dropProtocol17() {
+	for _, s := range m.Services {
+		s.Impairment.Discrepancy = cluster.Discrepancy{}
+	}
+	for _, n := range m.allNodes {
+		if n.Audit != nil && n.Audit.Damage != nil {
+			audit := *n.Audit
+			audit.Damage, n.Audit = nil, &audit
+		}
+	}
+	for id, r := range m.LastKnown {
+		r.NodeStates.SelfFenced = nil
+		m.LastKnown[id] = r
 	}
 }

@@ -32,7 +32,8 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		st.Members = append(st.Members, cluster.Member{Name: name, ID: id, Configured: configured,
 			Known: configured || n.Online || n.isMember(), Online: n.Online, Local: id == local, Manager: n.isMember() && !n.leaves() && !m.excluded(id),
 			Drained: n.Drained, Problem: cmp.Or(m.memberProblem(id), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
-			NeededForQuorum: m.stopsCluster(id), Restarting: n.Restarting, Flapping: m.flaps(n), LeftRunning: m.holdingOrphans(id)})
+			NeededForQuorum: m.stopsCluster(id), Restarting: n.Restarting, Flapping: m.flaps(n), LeftRunning: m.holdingOrphans(id),
+			Damage: n.damage()})
 		m.showStorage(&st.Members[len(st.Members)-1])
 	}
 	for _, n := range m.conf.Nodes {
@@ -79,6 +80,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		svc.Unready = s.overdue()
 		if svc.Incident != nil {
 			svc.AwaitedNode, svc.Stranded = m.awaitedVictim(s), m.lacksTarget(s, online)
+			svc.Discrepancy = s.Impairment.Discrepancy.Kind
 		}
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		svc.FaultFencing = coming.of(s)
