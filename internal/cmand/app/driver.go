@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/damage"
 	"fangnetz/internal/host/hypervisor"
-	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -42,7 +42,7 @@ func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
 }
 
 // openHost returns this host's hypervisor, and logs warnings about unsafe libvirt settings.
-func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
+func openHost(p paths, node string, reports *damage.Reports, log *slog.Logger) *hypervisor.Host {
 	for _, advice := range hypervisor.Advice("/etc") {
 		log.Warn(advice)
 	}
@@ -53,13 +53,14 @@ func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
 	dialer := nodeDialer(p)
 	dialer.Warn = func(text string) { log.Warn("SSH configuration: " + text) }
 	return hypervisor.Open(hypervisor.Options{
-		RunDir:   p.runDir,
-		Starting: guard.Starting,
-		Running:  new(watchdog.Processes).Running,
-		Node:     node,
-		StateDir: p.stateDir,
-		SSH:      dialer,
-		Note:     func(vm, text string) { log.Warn(text, "vm", vm) },
+		RunDir:    p.runDir,
+		Starting:  guard.Starting,
+		Processes: processes(p),
+		Damaged:   reports.Add,
+		Node:      node,
+		StateDir:  p.stateDir,
+		SSH:       dialer,
+		Note:      func(vm, text string) { log.Warn(text, "vm", vm) },
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/host/arbiter"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/damage"
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/qdiskd"
 	"fangnetz/internal/host/storage"
@@ -33,6 +34,7 @@ type node struct {
 	channel channel
 	paths
 	host     *hypervisor.Host
+	damage   *damage.Reports
 	watchdog *watchdogProcess // nil in a single-node cluster
 	qdisk    *qdiskd.Supervisor
 	arbiter  arbiter.Supervisor

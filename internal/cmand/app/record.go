@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/damage"
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -52,12 +53,22 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 		&cli.BoolFlag{Name: "forget-disks", Usage: "use the disks in the definition, even if the VM last ran on others"},
 		&cli.BoolFlag{Name: "moved-disks", Usage: "accept replaced devices, and local files in the place of shared disks"},
 	}
+	dismiss := recordSubcommand("dismiss", "VM", "end this node's alarm about the data of a VM", func(_ *cli.Context, service string) error {
+		dismissed, err := (&damage.Reports{StateDir: p.stateDir}).Dismiss(service)
+		if err != nil || len(dismissed) == 0 {
+			return cmp.Or(err, fmt.Errorf("this node has stored no report about the data of %s; the alarm names its node", service))
+		}
+		for _, d := range dismissed {
+			fmt.Fprintf(stdout, "Dismissed: %s\n", d.Text)
+		}
+		return nil
+	})
 	return &cli.Command{
 		Name: "record", Usage: "list, show and restore the stored generations of a VM", HideHelpCommand: true,
 		Description: "Example:\n  cmand record restore vm:web definition-3",
-		Subcommands: []*cli.Command{list, show, restore}, OnUsageError: list.OnUsageError,
+		Subcommands: []*cli.Command{list, show, restore, dismiss}, OnUsageError: list.OnUsageError,
 		Action: func(*cli.Context) error {
-			return usageError{errors.New("usage: cmand record list|show|restore VM [ID]")}
+			return usageError{errors.New("usage: cmand record list|show|restore|dismiss VM [ID]")}
 		},
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/damage"
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/hypervisor"
@@ -89,7 +90,8 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	if err := n.qdisk.Configure(b.conf); err != nil {
 		b.log.Error("the quorum disk does not vote", "err", err)
 	}
-	n.host = openHost(p, b.me.Name, b.log)
+	n.damage = &damage.Reports{StateDir: p.stateDir}
+	n.host = openHost(p, b.me.Name, n.damage, b.log)
 	configure(n.host, b.conf, b.log)
 	services, err := openServices(p, n.host, b.log)
 	if err != nil {
@@ -199,7 +201,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	active.Store(b.conf)
 	agents := fencer{devices, n.channel, me.ID, mark, b.boot}
 	o := daemon.Options{
-		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
+		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log, Damage: n.damage,
 		Self:    local.Self{RunID: rand.Text(), BootID: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime(), IgnoresKeep: n.watchdog.ignoresKeep()},
 		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Inquirer: inquirer{devices, p, me.ID}, Blocks: drbd.Blocks, Validate: validator(p, n.host),
 		WatchdogKills: func() []watchdog.Kill { return watchdog.TakeKills(watchdogSocket(p)) },

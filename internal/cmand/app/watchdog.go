@@ -14,6 +14,8 @@ import (
 
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
@@ -54,6 +56,10 @@ type watchdogProcess struct {
 
 func watchdogSocket(p paths) string { return filepath.Join(p.runDir, "watchdog.sock") }
 
+func processes(p paths) *watchdog.Processes {
+	return &watchdog.Processes{Starts: qemuproc.Starts{RunDir: p.runDir}}
+}
+
 func watchdogArgs(p paths) []string { return []string{"cmand", "watchdog", watchdogSocket(p)} }
 
 // openWatchdog takes over the watchdog process of an earlier cmand on this node, or starts one. A single-node
@@ -82,8 +88,8 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, local cluster.No
 	if err != nil {
 		return nil, err
 	}
-	g := &watchdogProcess{Client: client, leases: leases, local: local, Processes: &watchdog.Processes{}, device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
-	if err = g.configure(ctx, c); err == nil && !g.armed.Verifies && g.runsNothing() {
+	g := &watchdogProcess{Client: client, leases: leases, local: local, Processes: processes(p), device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
+	if err = g.configure(ctx, c); err == nil && !g.armed.Starts && g.runsNothing() {
 		// The running watchdog process is from an earlier release. Replacing it disarms the node for a moment.
 		if err = g.Disarm(ctx); err != nil {
 			return nil, err
@@ -247,7 +253,7 @@ func watchdogCommand(stderr io.Writer) *cli.Command {
 				log.Warn("cannot fully protect the watchdog process; memory or CPU pressure could delay self-fencing", "err", err)
 			}
 			return watchdog.Serve(context.Background(), watchdog.Options{Socket: c.Args().First(), Log: log.Info, Warn: log.Warn, OpenRing: observeRing,
-				Lockspaces: storage.Local().HeldLockspaces})
+				Lockspaces: storage.Local().HeldLockspaces, StartEnded: hypervisor.Open(hypervisor.Options{}).StartEnded})
 		},
 	}
 }

@@ -130,6 +130,9 @@ func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 		}
 		d.runOnLoop(ctx, func() []local.Effect {
 			delete(d.cancels, t)
+			if a, migrates := t.Action.(rgmanager.Migrate); migrates { // it may have found a replaced image
+				d.core.Doubt(a.Service)
+			}
 			return d.core.Ended(time.Now(), t, end)
 		})
 	})

@@ -149,6 +149,9 @@ func (a *auditor) amendAudit(ctx context.Context, change func(*cluster.Audit)) (
 			return nil
 		}
 		own := a.current
+		if !m.ReportsDamage() {
+			own.Damage = nil
+		}
 		if shared = own.Equal(a.sent) && own.Equal(m.Audits()[a.self]); shared {
 			return nil
 		}

@@ -18,6 +18,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/damage"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/readiness"
@@ -134,6 +135,8 @@ type Watchdog interface {
 
 // Options holds the paths and drivers of a Daemon.
 type Options struct {
+	Damage *damage.Reports // if nil, this node reports none
+
 	Config     string // path of cluster.conf
 	StateDir   string // directory for persistent state: claim.json, definitions, config, history
 	RunDir     string // runtime directory; may contain a file of an earlier release (see earlierFiles)
@@ -282,6 +285,7 @@ type Daemon struct {
 	alarms     alarmFacts
 	history    *history
 	hardStops  *hardStops
+	damage     *damageWatch
 	deliveries deliveries
 
 	files sync.WaitGroup // goroutines that write files or apply a configuration, and may hang on a disk
@@ -319,6 +323,7 @@ func New(o Options, config string) *Daemon {
 		}
 	}
 	d.auditor = newAuditor(&d.fenceCommands, o)
+	d.damage = &damageWatch{link: l, reports: o.Damage, keeper: d.executor.keeper, publish: d.amendAudit}
 	d.fenceCommands.checked = d.refreshAudits
 	d.configHistory = configHistory{link: l, o: &o}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
@@ -411,6 +416,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.monitorLoad(inner) })
 	d.wg.Go(func() { d.followAlarms(inner) })
 	d.startAudits(inner)
+	if d.o.Damage != nil {
+		d.files.Go(func() { d.damage.run(inner) })
+	}
 	if d.o.Storage != nil {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })
 		d.wg.Go(func() { d.pauseDLM(inner) })

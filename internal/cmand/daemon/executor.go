@@ -274,6 +274,9 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 			x.Warn("libvirt cannot report the state of a VM; assuming that it runs on this node", "service", svc.FullName(), "err", reportErr)
 			m.Running = true
 		}
+		if m.Running && (!reported || m.InTransition()) {
+			ev.Starting = append(ev.Starting, svc.FullName())
+		}
 		if m.Running {
 			ev.Running = append(ev.Running, svc.FullName())
 		}

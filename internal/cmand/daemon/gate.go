@@ -104,5 +104,6 @@ func (x *Executor) checkVM(ctx context.Context, a local.Check, svc conf.Service)
 	if fault == "" || err != nil && fault != cluster.FaultStalled {
 		return health, err
 	}
-	return cluster.Health{OK: !health.ProgramFailed, ProgramFailed: health.ProgramFailed, Fault: fault, Detail: detail, Active: health.Active}, nil
+	return cluster.Health{OK: !health.ProgramFailed, ProgramFailed: health.ProgramFailed, Fault: fault, Detail: detail, Active: health.Active,
+		Discrepancy: health.Discrepancy}, nil
 }

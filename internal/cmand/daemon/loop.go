@@ -104,6 +104,7 @@ func (d *Daemon) sender(ctx context.Context) {
 // watch passes libvirt's notifications about VMs to the core.
 func (d *Daemon) watch(ctx context.Context) {
 	err := d.o.Hypervisor.Watch(ctx, func(ev cluster.VMEvent) {
+		d.damage.changed.Store(ev.VM.Name, true)
 		if !ev.FilesOnly {
 			d.remeasure()
 		}

@@ -60,7 +60,7 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 		h.diskErrors.Delete(svc.Name)
 	}
 	switch {
-	case (err != nil || m.Running) && h.qemuGone(svc.Name):
+	case (err != nil || m.Running) && h.qemuGone(svc.Name), errors.Is(err, errExiting):
 		return cluster.Health{OK: true, Fault: cluster.FaultDead, Detail: "the QEMU process has ended, but libvirtd has not confirmed that"}, nil
 	case err != nil:
 		return cluster.Health{}, err
@@ -70,7 +70,9 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	default:
 		return cluster.Health{Detail: m.State + ", " + m.Reason + ": the QEMU process still exists"}, nil
 	}
-	h.repairVolumes(ctx, at, svc)
+	if !m.Forgotten() {
+		h.repairVolumes(ctx, at, svc)
+	}
 	health := h.runningHealth(ctx, at, m)
 	if intentional := m.State == "paused" && !health.Fault.IsFailure(); !deep || svc.VM.StatusProgram == "" || intentional {
 		return health, nil
@@ -96,7 +98,10 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 }
 
 // qemuGone reports whether the VM's QEMU has exited while its libvirtd has not yet cleaned up after it.
-func (h *Host) qemuGone(name string) bool { return h.at(name)[0].qemuGone(name) }
+func (h *Host) qemuGone(name string) bool {
+	c := h.at(name)[0]
+	return c.qemuGone(name) && h.run(c, name).QEMU == 0
+}
 
 // awaitShutdown looks up the VM and waits while it is "in shutdown", that is, while the guest has shut down
 // but its QEMU has not yet exited or restarted. Once QEMU has exited, awaitShutdown waits at most

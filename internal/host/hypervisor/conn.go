@@ -84,10 +84,15 @@ func newConn(uri string, l limits) *conn {
 	monitor := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxMonitorCalls)}
 	c := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls), state: state, monitor: monitor}
 	c.agent = &conn{uri: uri, limits: l, calls: make(chan struct{}, maxAgentCalls)}
-	if uri == "qemu:///system" || uri == "qemu+unix:///system" {
-		c.pidDir = statusDir
-	}
+	c.pidDir = pidDirOf(uri)
 	return c
+}
+
+func pidDirOf(uri string) string {
+	if uri == "qemu:///system" || uri == "qemu+unix:///system" {
+		return statusDir
+	}
+	return ""
 }
 
 // Close closes the connections. Calls in progress continue until their contexts end. Later calls fail.

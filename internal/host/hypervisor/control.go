@@ -25,6 +25,8 @@ func (h *Host) Control(ctx context.Context, name string, verb cluster.Verb) erro
 		err = controlRefusal(err.Error())
 	case !m.Running:
 		err = controlRefusal("it is not running")
+	case m.Forgotten():
+		err = controlRefusal(errForgotten.Error())
 	case m.InTransition():
 		err = controlRefusal(fmt.Sprintf("it is %s (%s)", m.State, m.Reason))
 	default:

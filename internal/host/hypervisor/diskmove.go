@@ -192,6 +192,13 @@ func (h *Host) EndDiskMove(ctx context.Context, name string, mv cluster.DiskMove
 	if end.Moved = disk.moved && !end.Stopped; end.Moved && !h.sameImage(ctx, name, recorded, mv.To) {
 		return end, cluster.ErrDiskUnrecorded
 	}
+	if failedSwitch := j.Move.Phase == cluster.DiskStoring && !end.Moved; failedSwitch {
+		ended, err := h.endLostSwitch(ctx, name, mv, end.Stopped)
+		if err != nil {
+			return end, err
+		}
+		end.Stopped = end.Stopped || ended
+	}
 	if j.Paused && !end.Stopped {
 		if err := h.actOnMove(ctx, name, resumeSuspended); err != nil {
 			return end, err

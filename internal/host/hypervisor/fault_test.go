@@ -451,8 +451,8 @@ func TestLateStart(t *testing.T) {
 	if _, found, err := h.VM(t.Context(), "web"); err == nil || found || !strings.Contains(err.Error(), text) {
 		t.Errorf("Machine = %v, %v", found, err)
 	}
-	if _, err := h.List(t.Context()); err == nil || !strings.Contains(err.Error(), text) {
-		t.Errorf("List = %v", err)
+	if list, err := h.List(t.Context()); err != nil || len(list) != 1 || !list[0].Running || !list[0].InTransition() {
+		t.Errorf("List = %+v, %v; want a VM that is starting", list, err)
 	}
 	if err := h.Destroy(t.Context(), "web"); err == nil || !strings.Contains(err.Error(), text) {
 		t.Errorf("Destroy = %v", err)

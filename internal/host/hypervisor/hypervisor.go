@@ -13,13 +13,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
 
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/host/storage"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
@@ -39,8 +40,10 @@ type Options struct {
 	Note func(vm, text string)
 	// Starting is called before a VM is started or restored, and its result afterwards. It may be nil.
 	Starting func(vm string) (ended func())
-	// Running returns the QEMU processes of the named VMs, without asking libvirtd. If it is nil, SeenOff finds nothing.
-	Running func(names []string) (pids []int, err error)
+	// Processes tells what runs without asking libvirtd. If it is nil, libvirt is believed, and SeenOff finds nothing.
+	Processes *watchdog.Processes
+	// Damaged receives the events that may have harmed the data of a VM. It must not block, and may be nil.
+	Damaged func(cluster.Damage)
 }
 
 // Host is the hypervisor of one node. It uses one libvirtd, or several if VMs have different
@@ -52,9 +55,10 @@ type Host struct {
 	node        string
 	runDir      string
 	residents   *residents
-	starting    func(vm string) (ended func())      // may be nil
-	running     func(names []string) ([]int, error) // may be nil
-	starts      *startMarks
+	starting    func(vm string) (ended func())                        // may be nil
+	runs        func(names []string) (map[string]qemuproc.Run, error) // watchdog.Processes.Runs; may be nil
+	starts      *qemuproc.Starts
+	damaged     func(cluster.Damage)
 	volumes     volumeState
 	fileCalls   gate     // allows one file access at a time per key; see onStorage
 	guests      sync.Map // []cluster.Guest by *conn, as last listed
@@ -68,6 +72,7 @@ type Host struct {
 	note        func(vm, text string)
 	startNotes  sync.Map // by VM name: the set of messages noted since its last successful start
 	diskErrors  sync.Map // by VM name: the cluster.Health of a VM that an I/O error has paused
+	openDisks   sync.Map // by VM name: its latest openDisks
 	disks       diskWatch
 	shutdowns   shutdowns
 	refused     sync.Map // by VM name: the time at which disabling autostart last failed
@@ -89,7 +94,6 @@ type Host struct {
 	conns   []*conn
 	daemons map[string][]*conn // by VM name: its current libvirtd, then any earlier ones
 	stopped map[string]string  // by VM name: why a VM that libvirt has forgotten stopped
-	late    map[string]int     // by VM name: number of abandoned start calls that are still pending
 	closed  bool
 }
 
@@ -97,10 +101,15 @@ type Host struct {
 // restarted. With o.RunDir, Open begins to clean up after the migrations of an earlier cmand.
 func Open(o Options) *Host {
 	h := newHost(o.URI)
-	h.node, h.runDir, h.starting, h.running = o.Node, o.RunDir, o.Starting, o.Running
+	h.node, h.runDir, h.starting = o.Node, o.RunDir, o.Starting
+	if p := o.Processes; p != nil {
+		p.Rescan, h.runs, h.starts = rescanInterval, p.Runs, &p.Starts
+	}
+	if o.Damaged != nil {
+		h.damaged = o.Damaged
+	}
 	if o.RunDir != "" {
 		h.residents = openResidents(filepath.Join(o.RunDir, "residents"))
-		h.starts = openStartMarks(filepath.Join(o.RunDir, "starts"))
 	}
 	h.dialer = cmp.Or(o.SSH, new(ssh.Dialer))
 	h.dial = func(ctx context.Context, to ssh.Destination) (remote, error) {
@@ -125,8 +134,8 @@ func newHost(uri string) *Host {
 		uri = conf.DefaultURI
 	}
 	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {}, findReplicas: replicasOf,
-		residents: openResidents(""), starts: openStartMarks(""),
-		volumes: volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
+		residents: openResidents(""), starts: new(qemuproc.Starts), damaged: func(cluster.Damage) {},
+		volumes: volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}}
 }
 
 // Configure sets the managed VMs, so that List and Watch cover every libvirtd that may have one of them. If a
@@ -223,7 +232,21 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	h.awaitSettled(ctx, "")
 	var list []cluster.VM
 	seen := map[string]int{} // by VM name: the VM's index in list
-	late := h.lateStarts()   // read this first: a pending start may complete during the queries below
+	add := func(m cluster.VM) {
+		h.noteResident(m)
+		i, twice := seen[m.Name]
+		switch {
+		case !twice:
+			seen[m.Name] = len(list)
+			list = append(list, m)
+		case m.Running && !list[i].Running:
+			list[i] = m
+		}
+	}
+	h.mu.Lock()
+	names := slices.Collect(maps.Keys(h.daemons))
+	h.mu.Unlock()
+	runs := h.runsOf(names...) // read this first: a pending start may complete during the queries below
 	for _, c := range h.all() {
 		vms, err := c.list(ctx, 0)
 		if err != nil {
@@ -231,28 +254,19 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 		}
 		h.disableAutostarts(ctx, c)
 		for _, m := range vms {
-			if !slices.Contains(h.at(m.Name), c) {
-				continue // the VM is configured for another libvirtd
-			}
-			m = h.markLeftover(m)
-			h.noteResident(m)
-			i, twice := seen[m.Name]
-			switch {
-			case !twice:
-				seen[m.Name] = len(list)
-				list = append(list, m)
-			case m.Running && !list[i].Running:
-				list[i] = m
+			if configuredHere := slices.Contains(h.at(m.Name), c); configuredHere {
+				add(h.markLeftover(m))
 			}
 		}
 	}
-	h.starts.listed(list)
+	unlisted, err := h.unlisted(ctx, runs, func(name string) bool { i, known := seen[name]; return known && list[i].Running })
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range unlisted {
+		add(m)
+	}
 	h.files.setRevisions(ctx, list)
-	for name := range late {
-		if i, known := seen[name]; !known || !list[i].Running {
-			return nil, errLate(name)
-		}
-	}
 	return list, nil
 }
 
@@ -280,53 +294,4 @@ func (h *Host) findVM(ctx context.Context, name string) (m cluster.VM, at *conn,
 		return cluster.VM{}, nil, err
 	}
 	return m, at, nil
-}
-
-// lookup looks up a VM in one libvirtd. If the VM is not running but an abandoned start call is still
-// pending, its state is unknown and lookup returns an error.
-func (h *Host) lookup(ctx context.Context, c *conn, name string) (m cluster.VM, found bool, err error) {
-	h.awaitSettled(ctx, name)
-	late := h.lateStarts() // read this first: a pending start may complete during the query below
-	m, found, err = c.lookup(ctx, name)
-	if err == nil && !m.Running && late[name] > 0 {
-		return cluster.VM{}, false, errLate(name)
-	}
-	return h.markLeftover(m), found, err
-}
-
-func errLate(name string) error {
-	return unanswered{fmt.Errorf("libvirtd has not yet completed an earlier request to start VM %q", name)}
-}
-
-// lateStarts returns, by VM name, the number of abandoned calls that may still start the VM.
-func (h *Host) lateStarts() map[string]int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return maps.Clone(h.late)
-}
-
-// leave abandons a call that may start the named VM. The call is counted in h.late until it returns.
-func (h *Host) leave(name string, returned <-chan answer[struct{}]) {
-	h.mu.Lock()
-	h.late[name]++
-	h.mu.Unlock()
-	answered := h.markStart(name)
-	go func() {
-		<-returned
-		answered()
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if h.late[name]--; h.late[name] == 0 {
-			delete(h.late, name)
-		}
-	}()
-}
-
-// markStart notes a call that may start the named VM, until `answered` is called.
-func (h *Host) markStart(name string) (answered func()) {
-	answered, err := h.starts.begin(name)
-	if err != nil {
-		h.noteOnce(name, "cannot note the start for the next cmand: "+err.Error())
-	}
-	return answered
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
@@ -19,7 +20,12 @@ import (
 
 // Locate implements vmrecord.Host.
 func (h *Host) Locate(ctx context.Context, svc conf.Service, image string) (vmrecord.ImageStorage, error) {
-	return h.locate(ctx, svc, image, 0)
+	found, err := h.locate(ctx, svc, image, 0)
+	if found.Share.Source != "" && filepath.IsAbs(image) {
+		verdict, _, _ := h.compareOpen(ctx, svc.Name, image) // storage that hangs proves nothing
+		found.NotOpen = verdict == qemuproc.Other
+	}
+	return found, err
 }
 
 // locate is like Locate, but first rescans a device that has less than the given size.

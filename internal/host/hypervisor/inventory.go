@@ -9,6 +9,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
@@ -17,11 +18,14 @@ import (
 // Inventory returns the interface through which the readiness check queries the VM's libvirtd.
 func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
 	c, err := h.daemonFor(svc)
-	return inventory{c}, err
+	return inventory{h, c}, err
 }
 
 // inventory implements readiness.Libvirt. The readiness check sets the timeouts of its calls.
-type inventory struct{ c *conn }
+type inventory struct {
+	h *Host
+	c *conn
+}
 
 // inquire runs f on a libvirt connection until ctx ends. If libvirt replies that an object does not exist,
 // the error is a readiness.Unmet: the requirement is known not to be met.
@@ -100,7 +104,8 @@ func (i inventory) Domain(ctx context.Context, vm string) (uuid string, active b
 		}
 		return id, err
 	})
-	return found.uuid, found.active, ignore(err, libvirt.ERR_NO_DOMAIN)
+	forgotten := err == nil && !found.active && i.c.pidDir != "" && qemuproc.PID("", vm) != 0
+	return found.uuid, found.active || forgotten, ignore(err, libvirt.ERR_NO_DOMAIN)
 }
 
 func (i inventory) Pool(ctx context.Context, name string) (readiness.Object, error) {

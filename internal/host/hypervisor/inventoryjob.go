@@ -25,13 +25,19 @@ var blockJobs = map[libvirt.DomainBlockJobType]string{
 
 // Job implements readiness.Libvirt.
 func (i inventory) Job(ctx context.Context, vm string) (string, error) {
+	if m, _, _ := i.h.lookup(ctx, i.c, vm); m.Forgotten() {
+		return errForgotten.Error(), nil
+	}
+	if err := i.h.checkOpenDisks(ctx, i.c, vm); err != nil {
+		return err.Error(), nil
+	}
 	return blockingJob(ctx, i.c, vm)
 }
 
 // Busy describes the libvirt job or the frozen file systems of a VM. It returns "" if there are none.
 func (h *Host) Busy(ctx context.Context, name string) (string, error) {
 	m, c, err := h.findVM(ctx, name)
-	if err != nil || !m.Running {
+	if err != nil || !m.Running || m.Forgotten() {
 		return "", err
 	}
 	_, err = blockingJob(ctx, c, name)

@@ -198,7 +198,7 @@ func TestOneInquiryPerDomain(t *testing.T) {
 	if err := h.Start(t.Context(), vm("web"), definition); err != nil {
 		t.Fatal(err)
 	}
-	i, entered, release := inventory{h.at("web")[0]}, make(chan struct{}), make(chan struct{})
+	i, entered, release := inventory{h, h.at("web")[0]}, make(chan struct{}), make(chan struct{})
 	go inquireDomain(t.Context(), i, "web", func(*libvirt.Domain) (int, error) { close(entered); <-release; return 0, nil })
 	<-entered
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)

@@ -40,6 +40,7 @@ func (h *Host) beginSwitchover(ctx context.Context, here *conn, name string) (*s
 		h.switchovers.Delete(name)
 		return nil, err
 	}
+	go h.keepPaused(s, here.pidDir, name, id)
 	return s, nil
 }
 
@@ -59,6 +60,7 @@ func (h *Host) settleInterrupted() {
 		}
 		s := newSwitchover(file, j)
 		h.switchovers.Store(j.VM, s)
+		go h.keepPaused(s, pidDirOf(j.URI), j.VM, j.ID)
 		h.settle(s)
 	}
 }
@@ -108,6 +110,9 @@ func (h *Host) settleOnce(ctx context.Context, here *conn, j switchoverJournal) 
 	if err != nil {
 		return isNoDomain(err), err
 	}
+	if j.Handover.RanAgain(source.VM) {
+		h.damaged(cluster.Damage{Service: "vm:" + j.VM, Text: "its copy on " + h.node + " ran again after a migration had handed the guest over, so two copies may have written to its disks"})
+	}
 	switch leftover := j.Handover.Leftover(source.VM); {
 	case source.migrating:
 		return false, ignore(act(ctx, here, h.limits.ask, j.VM, (*libvirt.Domain).AbortJob), libvirt.ERR_OPERATION_INVALID)
@@ -117,6 +122,8 @@ func (h *Host) settleOnce(ctx context.Context, here *conn, j switchoverJournal) 
 			h.setClock(ctx, here, j.VM)
 		}
 		return false, err
+	case leftover == cluster.PauseCopy:
+		return false, act(ctx, here, h.limits.destroy, j.VM, (*libvirt.Domain).Suspend)
 	case leftover == cluster.EndCopy:
 		if err = h.endCopy(ctx, here, j.VM); err == nil {
 			h.note(j.VM, "ended the paused copy of an interrupted migration, because the target may have resumed the guest")
@@ -136,8 +143,9 @@ func readSourceCopy(d *libvirt.Domain, j switchoverJournal) (c sourceCopy, err e
 	if id, err := d.GetID(); err != nil || id != j.ID { // an inactive domain has no number
 		return c, nil
 	}
-	if j.Handover == cluster.HandoverPending { // the job is read first, because its end changes the state
-		job, err := d.GetJobStats(0)
+	// The job is read first, because its end changes the state. The call also waits while a new libvirtd recovers it.
+	job, err := d.GetJobStats(0)
+	if j.Handover == cluster.HandoverPending {
 		if err != nil {
 			return c, err
 		}

@@ -323,6 +323,8 @@ func (d *libvirtd) call(proc uint32, args []byte) ([]byte, error) {
 		return xdr(uint32(1), uint32(0)), nil
 	case 60: // SUPPORTS_FEATURE
 		return xdr(uint32(1)), nil
+	case 7: // GET_CAPABILITIES
+		return xdr("<capabilities/>"), nil
 	case 1, 2, 317:
 		return nil, nil
 	case 316:

@@ -77,6 +77,11 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 		return NoVM, errors.New("the VM does not exist in libvirt")
 	case !m.Running:
 		return NotRunning, fmt.Errorf("the VM is %s (%s)", m.State, m.Reason)
+	case m.Forgotten():
+		return StillHere, errForgotten
+	}
+	if err := h.checkOpenDisks(ctx, here, svc.Name); err != nil {
+		return StillHere, err
 	}
 	if err := migrationObstacle(ctx, here, svc.Name); err != nil { // fail early: libvirt would refuse only after 30 s
 		return StillHere, err
@@ -172,6 +177,8 @@ type checkedVM struct {
 // newGuard returns the guard that repeats the checks of prepareTarget.
 func (h *Host) newGuard(ctx context.Context, here *conn, svc conf.Service, node string, vm checkedVM) (*guard, error) {
 	conditions, err := h.replicaCondition(ctx, here, svc.Name, node, vm.replicas)
+	sameImages := func(ctx context.Context) error { return h.checkOpenDisks(ctx, here, svc.Name) }
+	conditions = append(conditions, condition{subject: "the images", check: sameImages, decisive: true})
 	if h.watchTarget != nil {
 		orders := cluster.OrdersOf(ctx) // the tunnel calls the check with a context of its own
 		check := func(ctx context.Context) error {

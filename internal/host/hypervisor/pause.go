@@ -45,6 +45,12 @@ func (h *Host) runningHealth(ctx context.Context, c *conn, m cluster.VM) cluster
 			health = last.(cluster.Health)
 		}
 	}
+	if !m.InTransition() {
+		health.Discrepancy = h.discrepancy(ctx, c, m, h.limits.job)
+	}
+	if m.Forgotten() {
+		health.Discrepancy = forgottenGuest(h.run(c, m.Name).QEMU, health.Discrepancy)
+	}
 	return health
 }
 

@@ -15,6 +15,9 @@ func (h *Host) MakePersistent(ctx context.Context, svc conf.Service) (running bo
 	if err != nil {
 		return false, err
 	}
+	if m, _, _ := h.lookup(ctx, c, svc.Name); m.Forgotten() {
+		return true, errForgotten
+	}
 	return onState(ctx, c, svc.Name, func(ctx context.Context, l *link) (bool, error) {
 		return withDomain(svc.Name, func(d *libvirt.Domain) (bool, error) {
 			m, err := read(d)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/wait"
@@ -36,15 +35,14 @@ func (h *Host) seenOff(root string, names []string) map[string]cluster.OffVM {
 	off := map[string]cluster.OffVM{}
 	for _, name := range names {
 		elsewhere := slices.ContainsFunc(h.at(name), func(c *conn) bool { return c.pidDir == "" })
-		if h.running == nil || elsewhere || h.starts.unanswered(name) {
+		if h.runs == nil || elsewhere {
 			continue
 		}
 		domain, err := definitionOnDisk(root, name)
 		if err != nil || startsByItself(root, name, domain.UUID) {
 			continue
 		}
-		// The start is looked up first, because its answer may arrive after the process has appeared.
-		if pids, err := h.running([]string{name}); err == nil && len(pids) == 0 && !qemuproc.HoldsPIDFile(root, name) {
+		if runs, err := h.runs([]string{name}); err == nil && len(runs) == 0 {
 			off[name] = cluster.OffVM{HasState: hasStateFiles(root, name, domain)}
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/conf"
 )
 
@@ -19,7 +19,7 @@ func TestSeenOff(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		files      map[string]string
-		pids       []int
+		runs       map[string]qemuproc.Run
 		err        error
 		uri        string
 		off, state bool
@@ -27,7 +27,8 @@ func TestSeenOff(t *testing.T) {
 		"not defined":             {off: true},
 		"defined":                 {files: defined, off: true},
 		"has run here":            {files: with(swtpmDir+"/"+uuid+"/tpm2/state", "x"), off: true, state: true},
-		"a process":               {pids: []int{4711}},
+		"a process":               {runs: map[string]qemuproc.Run{"web": {PIDs: []int{4711}}}},
+		"an unanswered start":     {runs: map[string]qemuproc.Run{"web": {Starting: true}}},
 		"an unidentified process": {err: errors.New("cannot identify the VM of process 4711")},
 		"autostart":               {files: with(definitionDir+"/autostart/web.xml", "")},
 		"autostart once":          {files: with(definitionDir+"/autostart/web.xml.once", "")},
@@ -42,38 +43,10 @@ func TestSeenOff(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		h.running = func([]string) ([]int, error) { return c.pids, c.err }
+		h.runs = func([]string) (map[string]qemuproc.Run, error) { return c.runs, c.err }
 		h.Configure(&conf.Config{Services: []conf.Service{{Type: "vm", Name: "web", VM: &conf.VM{}}}})
 		if vm, off := h.seenOff(root, []string{"web"})["web"]; off != c.off || vm.HasState != c.state {
 			t.Errorf("%s: off is %v, with state %v; want %v and %v", name, off, vm.HasState, c.off, c.state)
 		}
 	}
-}
-
-// An unanswered start keeps a VM unknown, also for the next cmand, until libvirtd lists it.
-func TestUnansweredStart(t *testing.T) {
-	dir := t.TempDir()
-	next := func() *Host {
-		h := newHost("")
-		h.starts, h.running = openStartMarks(dir), func([]string) ([]int, error) { return nil, nil }
-		return h
-	}
-	want := func(when string, h *Host, off bool) {
-		t.Helper()
-		if _, got := h.seenOff(t.TempDir(), []string{"web"})["web"]; got != off {
-			t.Errorf("%s, off is %v", when, got)
-		}
-	}
-	first := next()
-	first.markStart("web")()
-	want("after an answer", next(), true)
-	first.markStart("web")
-	want("during a start", first, false)
-	second := next()
-	want("after a restart of cmand", second, false)
-	second.starts.listed([]cluster.VM{{Name: "web", Running: true, State: "paused", Reason: "starting up"}})
-	want("while libvirtd works on it", second, false)
-	second.starts.listed(nil)
-	want("after libvirtd has listed its VMs", second, true)
-	want("after another restart", next(), true)
 }

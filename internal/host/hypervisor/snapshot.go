@@ -61,14 +61,13 @@ func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from sour
 	}
 	taken := file + ".restoring"
 	returned, err := begin(ctx, c, func(ctx context.Context, l *link) (struct{}, error) {
-		return struct{}{}, restore(ctx, l, svc.Name, from, saved, file, taken)
+		return struct{}{}, h.marked(c, l, svc.Name, func() error { return restore(ctx, l, svc.Name, from, saved, file, taken) })
 	})
 	if err == nil {
 		select {
 		case a := <-returned:
 			err = a.err
 		case <-ctx.Done():
-			h.leave(svc.Name, returned)
 			return false, true, fmt.Errorf("cannot restore the saved state, which is now in %s or %s: %w", file, taken, c.timeoutError(ctx))
 		}
 	}

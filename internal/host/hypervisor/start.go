@@ -188,7 +188,6 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 	if h.starting != nil {
 		defer h.starting(svc.Name)()
 	}
-	defer h.markStart(svc.Name)()
 	restored, begun, err := h.restore(ctx, own, svc, from)
 	if restored {
 		h.setClock(ctx, own, svc.Name)
@@ -205,11 +204,11 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 			return false, unanswered{errors.New("the VM is still starting")}
 		}
 		return m.Running, err
-	}, func(ctx context.Context, l *link) error { return h.create(ctx, l, svc.Name, from) })
-	if pending != nil && err != nil {
-		h.leave(svc.Name, pending)
-	}
-	return err == nil || pending != nil, err
+	}, func(ctx context.Context, l *link) error {
+		return h.marked(own, l, svc.Name, func() error { return h.create(ctx, l, svc.Name, from) })
+	})
+	run := h.run(own, svc.Name)
+	return err == nil || pending != nil || run.Starting || run.QEMU != 0, err
 }
 
 // startable looks up the VM before a start. It returns an error if the VM cannot be started.

@@ -61,6 +61,10 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	case err != nil:
 	case !m.Running:
 		return nil
+	case m.Forgotten():
+		if err = h.shutDownForgotten(ctx, c, svc.Name, timeout-time.Since(began)); err == nil || errors.Is(err, cluster.ErrUnstarted) {
+			return err
+		}
 	case acceptsShutdown(m):
 		if err = h.shutdown(ctx, c, svc.Name, timeout-time.Since(began)); err == nil || !isUnanswered(err) && h.awaitExit(ctx, c, svc.Name) {
 			return nil
@@ -159,6 +163,9 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 			return false, unanswered{err}
 		case !m.Running:
 			return true, nil
+		case m.Forgotten():
+			err := h.shutDownForgotten(ctx, c, name, limit)
+			return err == nil, err
 		case !acceptsShutdown(m):
 			return false, fmt.Errorf("the VM's state changed to %s (%s) during the shutdown", m.State, m.Reason)
 		}
@@ -270,6 +277,9 @@ func (h *Host) kill(ctx context.Context, c *conn, name string, limit time.Durati
 			return false, unanswered{err}
 		case !m.Running:
 			return true, nil
+		case m.Forgotten():
+			h.killForgotten(ctx, c, name)
+			return false, unanswered{fmt.Errorf("%w VM %q", errExiting, name)}
 		case made:
 			return false, fmt.Errorf("the VM is still %s (%s)", m.State, m.Reason)
 		}

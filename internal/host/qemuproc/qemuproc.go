@@ -1,4 +1,4 @@
-// Package qemuproc decides whether a process runs a guest, without asking libvirtd.
+// Package qemuproc finds out which guest a process runs and which files it has open, without asking libvirtd.
 //
 // libvirt's guests are recognized by their PID files and by the monitor option on their command lines, whatever
 // the emulator is called. QEMU's usual names only add the guests that were started without libvirt.
@@ -7,7 +7,6 @@ package qemuproc
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -23,7 +22,8 @@ const (
 	statusDir = "/run/libvirt/qemu"
 	// names matches QEMU's programs, and the short name that set_process_name in qemu.conf gives them.
 	names = `qemu-system-.*|qemu-kvm.*|kvm|qemu:.*`
-	// kernelThread is PF_KTHREAD in the flags of proc_pid_stat(5).
+	// exiting and kernelThread are PF_EXITING and PF_KTHREAD in the flags of proc_pid_stat(5).
+	exiting      = 0x00000004
 	kernelThread = 0x00200000
 )
 
@@ -41,17 +41,10 @@ func Scan(root string) Guests {
 	entries, _ := os.ReadDir(root + statusDir) // libvirt may not have run yet
 	for _, e := range entries {
 		if name, ok := strings.CutSuffix(e.Name(), ".xml"); ok {
-			pid, _ := lockHolder(filepath.Join(root, statusDir, name+".pid"))
-			g.byPID[pid] = name
+			g.byPID[PID(root, name)] = name
 		}
 	}
 	return g
-}
-
-// HoldsPIDFile reports whether a process has locked the PID file of a guest. It may not have become QEMU yet.
-func HoldsPIDFile(root, name string) bool {
-	_, locked := lockHolder(filepath.Join(root, statusDir, name+".pid"))
-	return locked
 }
 
 // lockHolder returns the process that has locked a PID file, or 0. QEMU holds that lock until it exits. The number
@@ -62,6 +55,10 @@ func lockHolder(path string) (pid int, locked bool) {
 		return 0, false
 	}
 	defer f.Close()
+	return holderOf(f)
+}
+
+func holderOf(f *os.File) (pid int, locked bool) {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	if unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) != nil || lock.Type == unix.F_UNLCK {
 		return 0, false
@@ -84,14 +81,16 @@ func (g Guests) Identify(pid int, cmdline []byte) (name string, isQEMU bool) {
 }
 
 // isKernelThread tells the kernel's workers from a QEMU of the same name. Neither need have a command line.
-func isKernelThread(dir string) bool {
+func isKernelThread(dir string) bool { return processFlags(dir)&kernelThread != 0 }
+
+func processFlags(dir string) uint64 {
 	stat, _ := os.ReadFile(dir + "stat")
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
 	if len(fields) < 7 {
-		return false
+		return 0
 	}
 	flags, _ := strconv.ParseUint(fields[6], 10, 64)
-	return flags&kernelThread != 0
+	return flags
 }
 
 // ShellTest returns a shell command that succeeds if a guest may run on the host, whichever release of Fangnetz it

@@ -24,7 +24,12 @@ import (
 // command line becomes unreadable because the process's memory map is locked, as can happen in
 // uninterruptible sleep (state D).
 type Processes struct {
+	Starts qemuproc.Starts
+	// Rescan is the least time between two searches of all processes. libvirt's PID files are always read.
+	Rescan time.Duration
+
 	mu      sync.Mutex
+	scanned time.Time           // the latest search that has identified every process
 	known   map[int]*qemu       // by pid
 	pending map[int]chan []byte // by pid: command lines that are being read
 	read    func(pid int) ([]byte, error)
@@ -34,10 +39,11 @@ type Processes struct {
 
 // qemu is a QEMU process that has not exited.
 type qemu struct {
-	pid    int
-	name   string // guest name
-	fd     int    // pidfd
-	logged bool   // the kill has been logged
+	pid      int
+	name     string // guest name
+	fd       int    // pidfd
+	libvirts bool   // the host's libvirtd has started it
+	logged   bool   // the kill has been logged
 }
 
 // readTime is the timeout for reading one command line.
@@ -46,19 +52,42 @@ const readTime = 100 * time.Millisecond
 // maxCmdline limits how much of a command line is read, in bytes.
 const maxCmdline = 1 << 20
 
-// Running returns the sorted pids of the QEMU processes that run the named VMs. An error means that the
-// list may be incomplete, so the caller must not conclude that any VM is stopped. Running returns within
-// seconds even if processes hang.
-func (p *Processes) Running(names []string) ([]int, error) {
+// Runs returns those of the named VMs that this host runs (I35). An error means that the result may be incomplete. Runs
+// returns within seconds even if processes hang.
+func (p *Processes) Runs(names []string) (map[string]qemuproc.Run, error) {
+	runs, _, err := p.runs(names)
+	return runs, err
+}
+
+// runs also returns the handles that are needed to kill the processes.
+func (p *Processes) runs(names []string) (map[string]qemuproc.Run, []*qemu, error) {
+	runs := p.Starts.Among(names) // first, because a start is answered after its process has appeared
 	found, err := p.find(names)
-	var pids []int
 	for _, q := range found {
-		pids = append(pids, q.pid)
+		run := runs[q.name]
+		run.PIDs = append(run.PIDs, q.pid)
+		if q.libvirts {
+			run.QEMU = q.pid
+		}
+		runs[q.name] = run
 	}
+	return runs, found, err
+}
+
+// Running returns the sorted pids in the result of Runs. An unanswered start is an error, because it has none yet.
+func (p *Processes) Running(names []string) (pids []int, _ error) {
+	runs, err := p.Runs(names)
+	for name, run := range runs {
+		pids = append(pids, run.PIDs...)
+		if run.Starting {
+			err = errors.Join(err, fmt.Errorf("libvirtd has not answered the start of %s", name))
+		}
+	}
+	slices.Sort(pids)
 	return pids, err
 }
 
-// Kill kills the processes that Running would return, and returns the pids that it killed.
+// Kill kills the QEMU processes of the named VMs, and returns their pids.
 func (p *Processes) Kill(names []string) ([]int, error) {
 	found, err := p.find(names)
 	var pids []int
@@ -72,22 +101,65 @@ func (p *Processes) Kill(names []string) ([]int, error) {
 	return pids, err
 }
 
-// find is like Running but returns the handles needed to kill the processes.
+// find returns the QEMU processes of the named VMs, sorted by pid.
 func (p *Processes) find(names []string) ([]*qemu, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.known == nil {
 		p.known, p.pending = map[int]*qemu{}, map[int]chan []byte{}
 	}
+	searches := time.Since(p.scanned) >= p.Rescan
 	for pid, q := range p.known {
-		if ended(q.fd) {
-			unix.Close(q.fd)
-			delete(p.known, pid)
+		if (searches || slices.Contains(names, q.name)) && ended(q.fd) {
+			p.forget(pid)
 		}
 	}
+	for name, pid := range qemuproc.Holders(names) {
+		p.adoptHolder(name, pid)
+	}
+	var err error
+	if searches {
+		err = p.search()
+	}
+	var found []*qemu
+	for _, q := range p.known {
+		if slices.Contains(names, q.name) {
+			found = append(found, q)
+		}
+	}
+	slices.SortFunc(found, func(a, b *qemu) int { return a.pid - b.pid })
+	return found, err
+}
+
+func (p *Processes) forget(pid int) {
+	if q := p.known[pid]; q != nil {
+		unix.Close(q.fd)
+		delete(p.known, pid)
+	}
+}
+
+// adoptHolder adds the process that locks the PID file of a VM to p.known.
+func (p *Processes) adoptHolder(name string, pid int) {
+	if q := p.known[pid]; q != nil && q.name == name {
+		return
+	}
+	fd, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return // it has exited
+	}
+	if reused := qemuproc.PID("", name) != pid; reused {
+		unix.Close(fd)
+		return
+	}
+	p.forget(pid)
+	p.known[pid] = &qemu{pid: pid, name: name, fd: fd, libvirts: true}
+}
+
+// search adds all QEMU processes to p.known.
+func (p *Processes) search() error {
 	pids, err := listed()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if p.ignore != nil {
 		pids = slices.DeleteFunc(pids, p.ignore)
@@ -107,14 +179,10 @@ func (p *Processes) find(names []string) ([]*qemu, error) {
 			unknown = append(unknown, err)
 		}
 	}
-	var found []*qemu
-	for _, q := range p.known {
-		if slices.Contains(names, q.name) {
-			found = append(found, q)
-		}
+	if len(unknown) == 0 {
+		p.scanned = time.Now()
 	}
-	slices.SortFunc(found, func(a, b *qemu) int { return a.pid - b.pid })
-	return found, errors.Join(unknown...)
+	return errors.Join(unknown...)
 }
 
 // listed returns the pids in /proc. It fails if /proc belongs to another PID namespace.
@@ -165,7 +233,7 @@ func (p *Processes) identify(guests qemuproc.Guests, pid int) error {
 		unix.Close(fd)
 		return fmt.Errorf("cannot identify the VM of process %d", pid)
 	}
-	p.known[pid] = &qemu{pid: pid, name: name, fd: fd}
+	p.known[pid] = &qemu{pid: pid, name: name, fd: fd, libvirts: qemuproc.HadPIDFile(pid, name)}
 	return nil
 }
 

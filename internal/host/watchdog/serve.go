@@ -2,11 +2,13 @@ package watchdog
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/timing"
 )
 
@@ -22,6 +24,8 @@ type Options struct {
 	OpenRing func() (Ring, error)
 	// Lockspaces lists the node's DLM lockspaces. If `final` is set and there is none, it must prevent new ones.
 	Lockspaces func(final bool) ([]string, error)
+	// StartEnded asks libvirtd whether the start of a mark is over. It may block, and may be nil.
+	StartEnded func(vm string, mark qemuproc.Mark) bool
 
 	processes  *Processes                        // lets tests replace how processes are read and killed
 	reboot     func() error                      // lets tests avoid rebooting the host
@@ -86,6 +90,7 @@ func Serve(ctx context.Context, o Options) error {
 	if o.processes == nil {
 		o.processes = &Processes{}
 	}
+	o.processes.Starts.RunDir = filepath.Dir(o.Socket)
 	if o.reboot == nil {
 		o.reboot = reboot
 	}
@@ -246,6 +251,7 @@ func (p *process) end() {
 // loop because both steps can be slow.
 func (p *process) looker() {
 	output, told, toldLocks := "", "", false
+	var starts openStarts
 	for {
 		var names []string
 		select {
@@ -254,7 +260,8 @@ func (p *process) looker() {
 			return
 		}
 		at := monotonic()
-		found, err := p.o.processes.find(names)
+		guests, found, err := p.o.processes.runs(names)
+		starts.follow(p, guests)
 		if err != nil && err.Error() != output {
 			output = err.Error()
 			p.queueLog(p.o.Warn, output)
@@ -279,7 +286,7 @@ func (p *process) looker() {
 			told = left
 			p.queueLog(p.o.Warn, "services may still be running; this node reboots unless cmand stops them", "services", left, "err", serr)
 		}
-		runs := err != nil || len(found) > 0 || serr != nil || len(services) > 0
+		runs := err != nil || len(guests) > 0 || serr != nil || len(services) > 0
 		select {
 		case p.scanResults <- scanResult{at: at, runs: p.holdsLocks(&toldLocks) || runs}:
 		case <-p.ended:
