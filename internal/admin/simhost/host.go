@@ -31,6 +31,8 @@ type World struct {
 	Now func() int64
 
 	Starts map[string]int // number of starts by service, excluding migrations
+	// StopFailed has the services whose latest stop has failed.
+	StopFailed map[string]bool
 
 	// Written counts the disk writes of each VM, by service. Content is the latest write in each image.
 	Written, Content map[string]int
@@ -50,6 +52,7 @@ type Host struct {
 	ID       cluster.NodeID
 	Runs     map[string]*Run // the services running on this host
 	Incoming map[string]int  // incoming migrations that have not completed
+	Starting map[string]bool // starts that libvirtd has not answered, and that only a power cut can prevent
 	Defined  map[string]bool // services that can start here without being given a definition
 	TPM      map[string]int  // the content of each VM's TPM on this host (WriteTPM)
 
@@ -75,6 +78,7 @@ type Run struct {
 	Since       int64 // time at which it began to run on this host
 	Manual      bool  // started manually, without the cluster's knowledge
 	Outdated    bool  // its migration's target has resumed the guest
+	Forgotten   bool  // libvirtd calls it off
 	interrupted bool  // see Agents.Whole
 	Health      cluster.Health
 	Job         string // describes its libvirt job, such as a backup
@@ -92,7 +96,7 @@ func NewWorld() *World {
 		Reaches: func(*Host, *Host) bool { return true }, Now: func() int64 { return 0 },
 		Attended: func(*Host) bool { return true }, Settles: (*Host).Settle,
 		Written: map[string]int{}, Content: map[string]int{}, lastImage: map[string]string{}, BootTime: map[string]int64{},
-		Starts: map[string]int{}, hosts: map[cluster.NodeID]*Host{}, injected: map[operation]Outcome{},
+		Starts: map[string]int{}, StopFailed: map[string]bool{}, hosts: map[cluster.NodeID]*Host{}, injected: map[operation]Outcome{},
 	}
 }
 
@@ -103,6 +107,7 @@ func (w *World) Host(id cluster.NodeID) *Host {
 		h = &Host{ID: id, Runs: map[string]*Run{}, Incoming: map[string]int{}, Defined: map[string]bool{}, TPM: map[string]int{}, broken: map[string][]string{}, w: w}
 		h.Images, h.emigrated, h.moves = map[string]string{}, map[string]bool{}, map[string]*diskJournal{}
 		h.shutDown, h.leftovers = map[string]bool{}, map[string]*Run{}
+		h.Starting = map[string]bool{}
 		w.hosts[id] = h
 	}
 	return h
@@ -164,6 +169,7 @@ func (h *Host) End(name, reason string) cluster.VM {
 func (h *Host) PowerOff() {
 	clear(h.Runs)
 	clear(h.Incoming)
+	clear(h.Starting)
 	clear(h.emigrated)
 	clear(h.shutDown)
 	clear(h.moves)

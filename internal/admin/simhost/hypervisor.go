@@ -18,6 +18,11 @@ type Hypervisor struct{ *Host }
 // ErrMuted is the error of a request to an unresponsive libvirtd.
 var ErrMuted = errors.New("libvirtd is not responding")
 
+// ErrStarting is the error of a request about a VM whose start blocks libvirtd.
+var ErrStarting = errors.New("libvirtd has not answered a start")
+
+var errForgotten = errors.New("libvirtd has forgotten the guest")
+
 const vmPrefix = "vm:"
 
 // Muted reports whether the host's libvirtd is unresponsive.
@@ -31,6 +36,10 @@ func (h *Host) VMState(name string) cluster.VM {
 	m := cluster.VM{Name: strings.TrimPrefix(name, vmPrefix), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
 	m.Defined = h.Defined[name]
 	switch {
+	case h.Runs[name] != nil && h.Runs[name].Forgotten:
+		return m.AsForgotten()
+	case h.Starting[name]:
+		m.Running, m.State, m.Reason = true, "paused", "starting up"
 	case h.Runs[name] != nil && h.Runs[name].Health.Fault == cluster.FaultSuspended:
 		m.Running, m.State, m.Reason = true, "paused", "user"
 	case h.Runs[name] != nil:
@@ -217,9 +226,11 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 		return true, ErrMuted
 	case r == nil:
 		return false, errors.New("the VM is not running on the source node")
+	case r.Forgotten:
+		return true, errForgotten
 	case r.Job != "":
 		return true, cluster.BusyError(r.Job)
-	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil || to.leftovers[name] != nil:
+	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil || to.leftovers[name] != nil || to.Starting[name]:
 		return true, errors.New("the target node cannot accept the VM")
 	case to.Unusable(name) != nil:
 		return true, to.Unusable(name)
@@ -262,6 +273,8 @@ func (h *Host) check(name string, deep bool) (cluster.Health, error) {
 	switch {
 	case h.silent(name):
 		return cluster.Health{}, ErrMuted
+	case r != nil && r.Forgotten && m.Running:
+		return cluster.Health{OK: true, Discrepancy: cluster.Discrepancy{Kind: cluster.GuestForgotten, Detail: errForgotten.Error()}}, nil
 	case r != nil && deep:
 		r.Deep++
 		return r.Health, nil
@@ -284,6 +297,8 @@ func (h *Host) Start(name, with string) error {
 		return fmt.Errorf("%w: %w", ErrMuted, cluster.ErrUnstarted)
 	case h.Runs[name] != nil:
 		return nil
+	case h.Starting[name]:
+		return ErrStarting
 	case h.leftovers[name] != nil:
 		return errLeftover
 	case with == "" && !h.Defined[name]:
@@ -301,12 +316,15 @@ func (h *Host) Start(name, with string) error {
 }
 
 // Stop stops a service on this host.
-func (h *Host) Stop(name string) error {
+func (h *Host) Stop(name string) (err error) {
 	h.w.Lock()
 	defer h.w.Unlock()
+	defer func() { h.w.StopFailed[name] = err != nil }()
 	switch {
 	case h.silent(name):
 		return ErrMuted
+	case h.Starting[name]:
+		return ErrStarting
 	case h.Runs[name] == nil:
 		delete(h.Incoming, name)
 		delete(h.leftovers, name)

@@ -85,8 +85,13 @@ func (c criterion) run(l *ledger, code string) ([]failedSeed, error) {
 				return nil, err
 			}
 		}
-		if open := c.replay(r.Failures); len(open) > 0 {
+		if open := c.replay(r); len(open) > 0 {
 			return open, nil
+		}
+		if r.BeyondRestores > 0 {
+			if err := c.save(l); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return nil, nil
@@ -121,15 +126,62 @@ func (c criterion) runBatch(r *seedRound) {
 	r.CPUSeconds += (cpuTime() - began).Round(time.Second).Seconds()
 }
 
-// replay returns the recorded failures that still occur.
-func (c criterion) replay(recorded []failedSeed) (open []failedSeed) {
-	for _, f := range recorded {
-		if err := c.schedule(f).Run(nil); err != nil {
+// replay returns the recorded failures that still occur, and counts those beyond the boundary for restores.
+func (c criterion) replay(r *seedRound) (open []failedSeed) {
+	r.BeyondRestores = 0
+	for _, f := range r.Failures {
+		switch err := c.schedule(f).Run(nil); {
+		case err == nil:
+		case beyondRestores(c.schedule(f)) && beyondRestores(c.schedule(f).Shrink()):
+			r.BeyondRestores++
+		default:
 			f.Verdict = firstLine(err)
 			open = append(open, f)
 		}
 	}
 	return open
+}
+
+// faultVerbs begin a fault, as "down" does. A verb that is missing here only makes the criterion stricter.
+var faultVerbs = []string{"panic", "killed", "stall", "hang", "ring", "lose", "cut", "firewall", "part", "switch", "mute", "stuck", "break", "fails", "witness"}
+
+// beyondRestores reports whether a schedule has a restore or reinstallation, and more than one other fault. The
+// power-off that a restore needs is no fault of its own.
+func beyondRestores(p *Schedule) bool {
+	losses, others := 0, 0
+	var off []string // the victims of each power cut
+	for _, c := range p.Commands {
+		fullDisk := c.Verb == "disk" && slices.Contains(c.Args, "full")
+		switch {
+		case c.Verb == "restore" || c.Verb == "wipe":
+			losses++
+			if i := slices.Index(off, strings.Join(c.Args, " ")); i >= 0 {
+				off = slices.Delete(off, i, i+1)
+			}
+		case c.Verb == "down":
+			off = append(off, strings.Join(c.Args, " "))
+		case fullDisk || slices.Contains(faultVerbs, c.Verb):
+			others++
+		}
+	}
+	return losses > 0 && losses+len(off)+others > 2
+}
+
+func TestBoundaryForRestores(t *testing.T) {
+	for lines, want := range map[string]bool{
+		"down node1; restore node1; up node1; cut node2; heal; snapshot vm:a": false,
+		"down node1; wipe node1; cut node2; killed node3":                     true,
+		"down node1 node2; restore node1; disk node2 full":                    true,
+		"down node1; cut node2; killed node3":                                 false,
+	} {
+		p := &Schedule{}
+		for line := range strings.SplitSeq(lines, "; ") {
+			p.add(0, line)
+		}
+		if got := beyondRestores(p); got != want {
+			t.Errorf("beyondRestores(%s) = %v; want %v", lines, got, want)
+		}
+	}
 }
 
 func (c criterion) schedule(f failedSeed) *Schedule {

@@ -28,6 +28,7 @@ func (s *Sim) do(c scenario.Command) {
 		o.change(s, h)
 		o.absent(s, h)
 		o.patch(h)
+		o.misleadLibvirt(h)
 	}
 	s.roll(o)
 	s.useTool(o)

@@ -20,10 +20,11 @@ const (
 	cutsOff                       // the victim reaches no other node
 	unfit                         // the victim can start no guest
 	losesWitness
-	instant   // it is an event, which the repair of another fault cannot undo
-	needsBMC  // a cluster without BMCs cannot have it
-	actsLate  // it can do harm long after it has begun
-	crashesVM // it ends the victim's guest at once
+	instant    // it is an event, which the repair of another fault cannot undo
+	needsBMC   // a cluster without BMCs cannot have it
+	actsLate   // it can do harm long after it has begun
+	crashesVM  // it ends the victim's guest at once
+	losesState // the victim returns with an old or empty system disk
 )
 
 // fault is a row of the first table in docs/failures.md.
@@ -70,7 +71,14 @@ var faults = []fault{
 	{"power", "All power, for 5 minutes", "down ALL", "up ALL", 300, killsGuests | instant},
 }
 
+// stateLosses are played only as one of two faults. They take a host away for as long as its row does.
+var stateLosses = []fault{
+	{"restore", "A host", "down N; restore N", "up N", 60, killsGuests | instant | losesState},
+	{"reinstall", "A host", "down N; wipe N", "up N", 60, killsGuests | instant | losesState},
+}
+
 func faultNamed(name string) (fault, bool) {
+	faults := slices.Concat(faults, stateLosses)
 	i := slices.IndexFunc(faults, func(f fault) bool { return f.name == name })
 	if i < 0 {
 		return fault{}, false

@@ -16,12 +16,12 @@ type scheduleGenerator struct {
 	reaches []*regexp.Regexp
 }
 
-const allShares = 208
+const allShares = 216
 
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "defaults", schedule: NewDefaults, share: 104, reaches: []*regexp.Regexp{
+	{name: "defaults", schedule: NewDefaults, share: 108, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`disarms its watchdog, and runs \[vm`),
 		regexp.MustCompile(`but the node still writes to the witness`),
 		regexp.MustCompile(`the node is alive`),
@@ -34,6 +34,10 @@ var generators = []scheduleGenerator{
 	}},
 	{name: "switchovers", schedule: NewSwitchovers, share: 4, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`settles the paused copy`),
+	}},
+	{name: "late-starts", schedule: NewLateStarts, share: 4, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`libvirtd completes the start`),
+		regexp.MustCompile(`impaired .*libvirtd has forgotten`),
 	}},
 	{name: "random", schedule: New, share: 5},
 	{name: "keeping", schedule: NewKeeping, share: 4, reaches: []*regexp.Regexp{regexp.MustCompile(`keep running for outage_timeout`)}},

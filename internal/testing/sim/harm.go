@@ -124,7 +124,7 @@ func (s *Sim) noteFaults(h *host) {
 	// corosync grants quorum to a minority if expected_votes is too low, and cmand does not accept that.
 	minority := !absent && s.set.expected > 0 && !h.listed.conf.HasNodeMajority(h.ring.ids())
 	lacksQuorum := absent || !p.quorate || minority
-	impaired := h.hangs > s.now || h.cut || h.Muted() || h.slow > 0 || h.outlastedLoneLease()
+	impaired := h.hangs > s.now || h.cut || h.Muted() || len(h.Starting) > 0 || h.slow > 0 || h.outlastedLoneLease()
 	excused := h.unguarded() && !h.leftIsolated
 	fault := impaired || lacksQuorum && !excused
 	for _, o := range s.hosts {
@@ -136,22 +136,16 @@ func (s *Sim) noteFaults(h *host) {
 		fault = fault || split && o.powered && s.met[met]
 	}
 	for name, r := range h.Runs {
-		if h.hasFailed(name) || r.Health.Fault != "" || !r.Idle && h.Broken(name, "io", "storage") || h.How("stop", name) != simhost.Works {
+		if s.world.StopFailed[name] { // cmand leaves it to the administrator
+			s.guestFaultAt[r] = s.now
+		}
+		if r.Health.Fault != "" || !r.Idle && h.Broken(name, "io", "storage") || h.How("stop", name) != simhost.Works {
 			s.guestFaultAt[r], fault = s.now, true
 		}
 	}
 	if fault {
 		s.nodeFaultAt[h.ID] = s.now
 	}
-}
-
-// hasFailed reports whether a host's cmand has a service in the state failed. It then leaves it to the administrator.
-func (h *host) hasFailed(name string) bool {
-	if h.proc == nil || h.proc.core.Manager() == nil {
-		return false
-	}
-	svc := h.proc.core.Manager().Services[name]
-	return svc != nil && svc.State == cluster.Failed
 }
 
 // leavesUnheard reports whether the peer in a split pair cannot know that a cmand leaves on purpose, and will fence its
@@ -195,7 +189,7 @@ func (s *Sim) checkHarm(c subject, how string) {
 		return
 	}
 	s.noteFaults(h)
-	if s.violated(i20Harm, c, !s.recent(s.nodeFaultAt[h.ID])) {
+	if s.violated(i20Harm, c, !s.recent(s.nodeFaultAt[h.ID]) && !s.world.StopFailed[c.service]) {
 		s.fail("I20", "%s is switched off on node %d, which has no fault: %s", c.service, h.ID, how)
 	}
 }

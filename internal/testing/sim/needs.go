@@ -104,6 +104,9 @@ func (h *host) setNeed(need string, broken bool, services []string) {
 			h.s.falseAlarmAt[name] = h.s.now
 		}
 	}
+	if need == "storage" && broken {
+		h.trapStarts(services)
+	}
 	h.SetNeed(need, broken, services...)
 	for _, name := range services {
 		switch o, out := h.outages[name], h.Broken(name, "io", "storage", "uplink"); {
@@ -207,6 +210,14 @@ func (b blockable) touch(what, name string) {
 
 func (b blockable) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	b.touch("start", svc.Name)
+	start := func() error { return b.startNow(ctx, svc, record) }
+	if h := b.s.host(b.ID); h.blocksStarts && !h.Muted() && !h.VMState(svc.FullName()).Running {
+		return h.startLate(svc.FullName(), start)
+	}
+	return start()
+}
+
+func (b blockable) startNow(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	ran := b.Runs[svc.FullName()] != nil
 	err := b.Hypervisor.StartFrom(ctx, svc, record)
 	if !ran {

@@ -28,6 +28,7 @@ type op struct {
 	mayBlock bool
 	// admitted: the task is a relocation's stop whose targets were fit when it began.
 	admitted bool
+	canceled bool
 }
 
 // briefest is the least that a migration takes.
@@ -119,8 +120,8 @@ func (o *op) awaitWitness(a rgmanager.Fence) {
 	case o.p.stalledUntil <= h.s.now && h.witnessEnded(a.Victim):
 		managed := func(name string) bool { return o.p.core.Conf().Service(name) != nil } // I1 covers one that is added later
 		h.s.trace(h.ID, "the witness shows that node %d runs nothing", a.Victim)
-		if victim := h.s.host(a.Victim); slices.ContainsFunc(victim.Names(), managed) {
-			h.s.fail("I2", "node %d counts as fenced by its watchdog, and runs %v", a.Victim, victim.Names())
+		if victim := h.s.host(a.Victim); slices.ContainsFunc(victim.guests(), managed) {
+			h.s.fail("I2", "node %d counts as fenced by its watchdog, and runs %v", a.Victim, victim.guests())
 		}
 		o.taken, o.at, a.Split = true, h.s.now, false
 		o.ended(a.Witnessed())
@@ -183,6 +184,10 @@ func (o *op) effect() {
 		return
 	}
 	end := o.perform(context.Background())
+	if a, starts := o.task.Action.(rgmanager.Start); starts && h.Starting[a.Service] {
+		o.awaitStart(a.Service, end)
+		return
+	}
 	tell := between(h.rng, 0, 20)
 	if f, ok := end.(rgmanager.Fenced); ok && f.LeftOff {
 		tell = between(h.rng, 0, 3000) // power_wait
@@ -282,6 +287,7 @@ func (o *op) ended(end rgmanager.Event) {
 
 // cancel ends the task soon: it is not done, or was done already.
 func (o *op) cancel() {
+	o.canceled = true
 	if o.taken {
 		return
 	}

@@ -83,7 +83,7 @@ func (s *Sim) checkDestroyed(h *host, service, how string) {
 	}
 	s.checkOutlasted(h, service+" is destroyed: "+how)
 	s.checkSpared(h, service+" is destroyed: "+how)
-	if s.violated(i17Destroyed, subject{host: h, service: service}, !s.hasFault(h)) {
+	if s.violated(i17Destroyed, subject{host: h, service: service}, !s.hasFault(h) && !s.world.StopFailed[service]) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
 	}
 	s.checkHarm(subject{host: h, service: service}, how)

@@ -370,7 +370,7 @@ func (p *process) end(err error) {
 			}
 		}
 		if _, apart := errors.AsType[*replica.ReleaseError](err); !apart { // else systemd does not try again
-			s.after(between(h.rng, 1000, 2000), h.spawn)
+			s.after(between(h.rng, 1000, 2000)+h.exitDelay(p.core.KeepsAtExit(s.time(), err)), h.spawn)
 		}
 	}
 	p.die(cluster.LeftCleanly)

@@ -279,6 +279,10 @@ func (s *Sim) heal() {
 	s.faultsOff, s.openUntil, s.reform = true, min(s.openUntil, s.now), false
 	s.world.Forgive()
 	for _, h := range s.hosts {
+		h.blocksStarts = false
+		h.setForgotten(false)
+	}
+	for _, h := range s.hosts {
 		h.MutedUntil, h.stuckUntil, h.hangs, h.group, h.parted = min(h.MutedUntil, s.now), 0, min(h.hangs, s.now), 0, nil
 		if !h.gone || !s.watchdogSuffices(h) {
 			clear(h.agent)

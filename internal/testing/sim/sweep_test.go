@@ -89,9 +89,9 @@ func selectCells(t *testing.T) []string {
 // rate fails for each harm that no row admits, and returns the rows that admit the others.
 func (j *judge) rate(t *testing.T) (rows []string) {
 	for _, harm := range j.harms {
-		i := slices.IndexFunc(limitRows, func(l limitRow) bool { return l.applies(j, harm) })
+		i := slices.IndexFunc(limitRows, func(l limitRow) bool { return slices.Contains(l.kinds, harm.kind) && l.applies(j, harm) })
 		switch {
-		case !slices.Contains([]harmKind{cameLate, stayedDown, shutDown, switchedOff}, harm.kind):
+		case !slices.Contains([]harmKind{cameLate, stayedDown, shutDown, switchedOff, stuck}, harm.kind):
 			t.Errorf("%s: %s", j.name, harm)
 		case len(j.strikes) == 1 && j.healthy(harm.host) && harm.usable:
 			t.Errorf("%s: I34: %s", j.name, harm)

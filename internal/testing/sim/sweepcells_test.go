@@ -82,6 +82,10 @@ func (c cell) nodes() int    { return len(c.set.nodes) }
 func (c cell) actor() int    { return int(2 - c.seed%2) }
 func (c cell) hasBMCs() bool { return slices.Contains(c.set.fencing, "power") }
 
+func (c cell) losesState() bool {
+	return slices.ContainsFunc(c.strikes, func(k strike) bool { return k.has(losesState) })
+}
+
 const preparedAt = 30_500
 
 // begins returns the time of the operation, or of the first of two faults.
@@ -106,6 +110,9 @@ func (c cell) schedule() *Schedule {
 		if add(26_000, "snapshot VM", i+1); len(c.strikes) > 0 {
 			add(c.strikes[0].at+14_000, "snapshot VM", i+1)
 		}
+	}
+	if c.losesState() {
+		add(14_000, "backup ALL", 0)
 	}
 	add(preparedAt, c.op.prepare, c.actor())
 	add(c.begins(), c.op.command, c.actor())
@@ -141,7 +148,11 @@ func (c cell) steps() ([]int64, error) {
 
 // nextStrikes returns each fault with each victim that the cell can still have.
 func (c cell) nextStrikes() (strikes []strike) {
-	for _, f := range faults {
+	possible := faults
+	if c.op.name == "" && !c.losesState() {
+		possible = slices.Concat(faults, stateLosses)
+	}
+	for _, f := range possible {
 		pairsLink := c.nodes() == 2 && strings.Contains(f.begin, "O")
 		switch {
 		case f.has(needsBMC) && !c.hasBMCs() || len(commands(f.begin, 1, c.nodes())) == 0:

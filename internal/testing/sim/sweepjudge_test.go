@@ -22,10 +22,10 @@ const (
 	stayedDown  harmKind = "down"    // it did not work while the faults lasted
 	shutDown    harmKind = "stopped" // it was shut down without a request
 	switchedOff harmKind = "off"     // it was switched off hard, although no fault of its host explains that
+	stuck       harmKind = "stuck"   // it did not work after the repair
 	ranTwice    harmKind = "twice"
 	oldState    harmKind = "old"
 	revived     harmKind = "revived"   // it started after an acknowledged disable
-	stuck       harmKind = "stuck"     // it did not work after the repair
 	failedCheck harmKind = "invariant" // a check of the simulation has failed
 )
 
@@ -42,7 +42,7 @@ type guestHarm struct {
 }
 
 func (h guestHarm) String() string {
-	return fmt.Sprintf("%s %s at %d %s", h.kind, h.guest, h.at, h.detail)
+	return fmt.Sprintf("%s %s at %d (quorate: %v, usable: %v) %s", h.kind, h.guest, h.at, h.quorate, h.usable, h.detail)
 }
 
 // The times are in milliseconds, except for the seconds of operationSlack.
@@ -148,6 +148,9 @@ func (j *judge) note(kind harmKind, guest, format string, args ...any) {
 		return
 	}
 	harm := guestHarm{kind: kind, guest: guest, at: j.s.now, host: j.downOn[guest], runsOn: j.on[guest], detail: fmt.Sprintf(format, args...)}
+	if i := slices.IndexFunc(j.s.hosts, func(h *host) bool { return h.Starting[guest] }); i >= 0 { // I35
+		harm.runsOn = j.s.hosts[i]
+	}
 	harm.quorate, harm.usable = slices.ContainsFunc(j.s.hosts, j.couldVote), slices.ContainsFunc(j.s.hosts, j.couldStart)
 	j.harms = append(j.harms, harm)
 	j.s.trace(0, "SWEEP %s", harm)

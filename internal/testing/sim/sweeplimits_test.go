@@ -9,43 +9,70 @@ import (
 // limitRow is a row of docs/failures.md that admits a harm. The first that applies is counted.
 type limitRow struct {
 	row     string // the bold words in its first column
+	kinds   []harmKind
 	applies func(*judge, guestHarm) bool
 }
 
+var (
+	waits      = []harmKind{cameLate, stayedDown}
+	waitsOrOff = []harmKind{cameLate, stayedDown, switchedOff}
+)
+
 var limitRows = []limitRow{
-	{"libvirtd", func(j *judge, h guestHarm) bool { return j.hit(h.host, "libvirtd") }},
-	{"Write access to a system disk", func(j *judge, h guestHarm) bool { return j.hit(h.host, "sysdisk") }},
-	{"A host, during maintenance", func(j *judge, h guestHarm) bool {
-		planned := slices.Contains([]string{"drain", "undrain", "reboot", "rolling"}, j.op.name)
-		return planned && slices.ContainsFunc(j.strikes, func(k strike) bool { return k.has(killsGuests | unfit) })
+	{"libvirtd", waits, func(j *judge, h guestHarm) bool {
+		needsLibvirtd := len(j.strikes) == 2 || j.op.name == "disk" // to restart or to resume
+		return j.hit(h.host, "libvirtd") && needsLibvirtd
 	}},
-	{"A host's cluster link", func(j *judge, h guestHarm) bool { // two losses that overlap exceed the grace time
+	{"libvirtd", []harmKind{switchedOff}, func(j *judge, h guestHarm) bool { return j.hit(h.host, "libvirtd") && j.op.name == "reboot" }},
+	{"Write access to a system disk", waitsOrOff, func(j *judge, h guestHarm) bool {
+		return j.hit(h.host, "sysdisk") && (len(j.strikes) == 2 || j.op.name == "add" && h.kind == switchedOff)
+	}},
+	{"A host, during maintenance", []harmKind{stayedDown, shutDown}, func(j *judge, h guestHarm) bool {
+		winnerDrained := j.nodes() == 2 && j.has("link") && j.drained(j.s.hosts[0])
+		return j.during("drain", "undrain", "reboot", "rolling") && (!h.usable || winnerDrained)
+	}},
+	{"A host of a pair, while the other reboots", waits, func(j *judge, h guestHarm) bool {
+		return j.nodes() == 2 && j.during("reboot", "rolling") && (losesHost(j.strikes[0]) || h.kind == cameLate)
+	}},
+	{"A host's cluster link", []harmKind{switchedOff}, func(j *judge, h guestHarm) bool { // two losses that overlap exceed the grace time
 		return len(j.strikes) == 2 && j.strikes[0].String() == j.strikes[1].String() && j.hit(h.host, "link30")
 	}},
-	{"The witness, and then the other host", func(j *judge, h guestHarm) bool {
+	{"The witness, and then the other host", waitsOrOff, func(j *judge, h guestHarm) bool {
 		withoutWitness := func(k strike) bool { return strings.Contains(k.begin, "witness") }
 		return j.nodes() == 2 && j.twoFaults(withoutWitness, losesHost) && (!h.quorate || h.kind == switchedOff || j.has("link"))
 	}},
-	{"All other hosts", func(j *judge, h guestHarm) bool { return j.nodes() == 3 && j.twoFaults(losesHost, losesHost) }},
-	{"Both hosts of a pair, in turn", func(j *judge, h guestHarm) bool {
+	{"All other hosts", waitsOrOff, func(j *judge, h guestHarm) bool { return j.nodes() == 3 && j.twoFaults(losesHost, losesHost) }},
+	{"Both hosts of a pair, in turn", waitsOrOff, func(j *judge, h guestHarm) bool {
 		cutsPair := func(k strike) bool { return losesHost(k) || k.name == "link30" || k.name == "panic" }
 		return j.nodes() == 2 && j.twoFaults(cutsPair, losesHost)
 	}},
-	{"Something on every host", func(j *judge, h guestHarm) bool {
+	{"Something on every host", waits, func(j *judge, h guestHarm) bool {
 		winnerUnfit := j.nodes() == 2 && j.twoFaults(losesHost, func(k strike) bool { return k.has(unfit) })
 		return len(j.strikes) == 2 && (h.quorate && !h.usable || winnerUnfit)
 	}},
-	{"A host's storage, if requests hang, and another vote", func(j *judge, h guestHarm) bool {
+	{"A host's storage, if requests hang, and another vote", []harmKind{stayedDown}, func(j *judge, h guestHarm) bool {
 		hangs, votes := func(k strike) bool { return k.name == "hung" }, func(k strike) bool { return losesHost(k) || k.has(losesWitness) }
-		return h.kind == stayedDown && j.hit(h.runsOn, "hung") && j.twoFaults(hangs, votes)
+		return j.hit(h.runsOn, "hung") && j.twoFaults(hangs, votes)
 	}},
-	{"The quorum, during the wait for a watchdog", func(j *judge, h guestHarm) bool {
+	{"The quorum, during the wait for a watchdog", []harmKind{cameLate}, func(j *judge, h guestHarm) bool {
 		awaitsWatchdog := func(k strike) bool { return k.name == "cord" || !j.hasBMCs() && losesHost(k) }
 		interrupts := func(k strike) bool {
 			return k.name == "cmand" || k.name == "corosync" || strings.HasPrefix(k.begin, "part")
 		}
-		return h.kind == cameLate && j.twoFaults(awaitsWatchdog, interrupts)
+		return j.twoFaults(awaitsWatchdog, interrupts)
 	}},
+	{"A host of a pair, while the other is restored", []harmKind{stayedDown, stuck}, func(j *judge, h guestHarm) bool {
+		restores := func(k strike) bool { return k.has(losesState) }
+		leavesNoCurrentHost := func(k strike) bool {
+			return losesHost(k) || slices.Contains([]string{"link30", "panic", "sysdisk"}, k.name) || k.name == "hung" && h.kind != stuck
+		}
+		return j.nodes() == 2 && j.twoFaults(restores, leavesNoCurrentHost) && (j.strikes[0].node != j.strikes[1].node || j.has("link"))
+	}},
+}
+
+// during reports whether a host has failed or become unfit during one of some operations.
+func (j *judge) during(operations ...string) bool {
+	return slices.Contains(operations, j.op.name) && slices.ContainsFunc(j.strikes, func(k strike) bool { return k.has(killsGuests | unfit) })
 }
 
 func losesHost(k strike) bool { return k.has(staysDead | cutsOff) }

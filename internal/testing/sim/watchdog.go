@@ -42,7 +42,7 @@ func (h *host) releaseWatchdog(permitted bool) {
 
 // watched returns what the watchdog process finds running: the VMs of its cluster.conf, and all services.
 func (h *host) watched() []string {
-	return slices.DeleteFunc(h.Names(), func(name string) bool { return isVM(name) && h.watchdog.conf.Service(name) == nil })
+	return slices.DeleteFunc(h.guests(), func(name string) bool { return isVM(name) && h.watchdog.conf.Service(name) == nil })
 }
 
 // runWatchdog is one pass of the process's event loop.
@@ -81,7 +81,7 @@ func (h *host) runWatchdog(w *watchdogProcess) {
 		return
 	}
 	if orders.Kill && h.stuckUntil <= s.now {
-		for _, name := range slices.DeleteFunc(h.watched(), func(name string) bool { return !isVM(name) }) {
+		for _, name := range slices.DeleteFunc(h.watched(), func(name string) bool { return !isVM(name) || h.Starting[name] }) {
 			s.trace(h.ID, "kills %s: %s", vmOf(name), why)
 			s.checkDestroyed(h, name, why)
 			if p != nil {
