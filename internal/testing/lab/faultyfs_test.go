@@ -179,7 +179,7 @@ func (f *faultyFS) Write(c cancelled, in *fuse.WriteIn, data []byte) (n uint32, 
 	if at := bytes.Index(data, []byte(writerMagic)); status.Ok() && at >= 0 {
 		var s writerSector
 		if _, err := binary.Decode(data[at:], binary.LittleEndian, &s); err == nil {
-			fmt.Fprintln(f.writes, string(bytes.TrimRight(s.Name[:], "\x00")), f.host, time.Now().UnixNano(), s.Boot, s.Count)
+			fmt.Fprintln(f.writes, string(bytes.TrimRight(s.Name[:], "\x00")), f.host, time.Now().UnixNano(), s.Boot, s.Count, len(data))
 		}
 	}
 	return n, status

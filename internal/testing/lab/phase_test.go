@@ -18,11 +18,18 @@ import (
 
 // Procedures of libvirt's remote protocol.
 const (
-	rpcLookup  = 23
-	rpcPrepare = 303
-	rpcPerform = 305
-	rpcFinish  = 306
-	rpcConfirm = 307
+	rpcDestroy  = 12
+	rpcLookup   = 23
+	rpcResume   = 28
+	rpcShutdown = 33
+	rpcSuspend  = 34
+	rpcCreate   = 196
+	rpcPivot    = 237
+	rpcPrepare  = 303
+	rpcPerform  = 305
+	rpcFinish   = 306
+	rpcConfirm  = 307
+	rpcCopy     = 345
 )
 
 // rpcEvent is a call to a libvirtd, or its reply.
@@ -169,7 +176,14 @@ func holdMigration(t *testing.T, vm string, from, to *Host, at phase) (release f
 }
 
 // closeSSH shuts down the outgoing SSH connections of a process, and returns their number.
-func closeSSH(t *testing.T, p Process) (n int) {
+func closeSSH(t *testing.T, p Process) int {
+	return closeConnections(t, p, func(peer unix.Sockaddr) bool {
+		address, ok := peer.(*unix.SockaddrInet4)
+		return ok && address.Port == 22
+	})
+}
+
+func closeConnections(t *testing.T, p Process, to func(peer unix.Sockaddr) bool) (n int) {
 	process, err := unix.PidfdOpen(p.pid, 0)
 	must(t, err)
 	defer unix.Close(process)
@@ -181,7 +195,7 @@ func closeSSH(t *testing.T, p Process) (n int) {
 			continue // it has been closed
 		}
 		peer, _ := unix.Getpeername(fd)
-		if address, ok := peer.(*unix.SockaddrInet4); ok && address.Port == 22 && unix.Shutdown(fd, unix.SHUT_RDWR) == nil {
+		if to(peer) && unix.Shutdown(fd, unix.SHUT_RDWR) == nil {
 			n++
 		}
 		unix.Close(fd)

@@ -83,6 +83,7 @@ type writer struct {
 	powersOff bool   // after its first write
 	qcow2     bool
 	ballast   bool // half of its memory is random
+	mirrored  bool // block jobs copy its disk, and their long writes are not the guest's
 }
 
 const writerMagic = "WRITER\n\x00"
@@ -168,11 +169,13 @@ func (w writer) arrivals(t testing.TB) (all []arrival) {
 	for line := range strings.Lines(string(log)) {
 		if rest, ok := strings.CutPrefix(line, w.name+" "); ok && strings.HasSuffix(rest, "\n") {
 			var a arrival
-			var nanoseconds int64
-			_, err := fmt.Sscan(rest, &a.host, &nanoseconds, &a.boot, &a.count)
+			var nanoseconds, length int64
+			_, err := fmt.Sscan(rest, &a.host, &nanoseconds, &a.boot, &a.count, &length)
 			allSucceed(t, err)
 			a.at = time.Unix(0, nanoseconds)
-			all = append(all, a)
+			if byJob := w.mirrored && length > 4096; !byJob {
+				all = append(all, a)
+			}
 		}
 	}
 	return all

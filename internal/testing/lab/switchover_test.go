@@ -18,15 +18,25 @@ type migrationFault struct{ what, side string }
 
 var (
 	shortLoss     = migrationFault{"short loss", "source"}
+	hungExit      = migrationFault{"hung exit of libvirtd", "source"}
 	lastingLosses = []migrationFault{{"lasting loss", "source"}, {"lasting loss", "target"}}
 	powerCuts     = []migrationFault{{"power cut", "source"}, {"power cut", "target"}}
 	briefFaults   = append([]migrationFault{shortLoss, {"cmand", "source"}, {"cmand", "target"}, {"libvirtd", "source"},
 		{"libvirtd", "target"}, {"SSH", "source"}, {"SSH", "target"}}, powerCuts...)
 )
 
+// terminations returns the faults that send SIGTERM to some daemons on either side.
+func terminations(daemons ...string) (faults []migrationFault) {
+	for _, daemon := range daemons {
+		faults = append(faults, migrationFault{"SIGTERM " + daemon, "source"}, migrationFault{"SIGTERM " + daemon, "target"})
+	}
+	return faults
+}
+
 // mayRestart reports whether a fault can take away the only copy that may continue.
 func (f migrationFault) mayRestart(at phase) bool {
 	sent := slices.Index(allPhases, at) >= slices.Index(allPhases, finishOnWire)
+	f.what = strings.TrimPrefix(f.what, "SIGTERM ")
 	switch {
 	case f.what == "lasting loss": // either node of a pair can lose
 		return true
@@ -79,36 +89,7 @@ func (l *switchoverLab) strike(t *testing.T, at phase, f migrationFault) {
 	victim, boots, reported := map[string]*Host{"source": from, "target": to}[f.side], l.guest.checkHistory(t), l.hardStops(t, from)
 	release := holdMigration(t, "vm1", from, to, at)
 	struck := time.Now()
-	switch f.what {
-	case "short loss":
-		must(t, victim.Cut(t.Context(), Cluster))
-		release()
-		time.Sleep(10 * time.Second)
-		must(t, victim.Mend(t.Context(), Cluster))
-	case "lasting loss":
-		must(t, victim.Cut(t.Context(), Cluster))
-		release()
-		l.awaitFencing(t, struck)
-	case "one of two links":
-		must(t, victim.Cut(t.Context(), Cluster))
-		release()
-	case "power cut":
-		must(t, victim.PowerOff())
-		release()
-		l.awaitFencing(t, struck)
-	case "SSH":
-		killSSH(t, victim, f.side)
-		release()
-	default:
-		victim.Signal(syscall.SIGKILL, Named(f.what))
-		release()
-		time.Sleep(2 * time.Second) // as systemd would
-		if l.guest.checkHistory(t); f.what == "cmand" {
-			l.startUnit(t, victim)
-		} else {
-			must(t, victim.Start(t.Context(), f.what))
-		}
-	}
+	l.inflict(t, victim, f, release)
 	owner := l.awaitOwner(t) // before the repair of a lasting fault
 	restarted := l.guest.checkHistory(t) > boots
 	t.Logf("runs on the %s; restarted: %v; longest pause: %v", map[*Host]string{from: "source", to: "target"}[owner], restarted, l.longestPause(t, struck))
@@ -129,6 +110,84 @@ func (l *switchoverLab) strike(t *testing.T, at phase, f migrationFault) {
 	if !restarted && (l.guest.checkHistory(t) > boots || !sourceEnded && l.hardStops(t, owner) > reported) {
 		t.Error("the repair has restarted the guest, or a false hard stop is reported")
 	}
+}
+
+// inflict strikes a host while an operation is held, and releases that. A daemon is started again, as systemd would.
+func (l *switchoverLab) inflict(t *testing.T, victim *Host, f migrationFault, release func()) {
+	struck := time.Now()
+	switch f.what {
+	case "short loss":
+		must(t, victim.Cut(t.Context(), Cluster))
+		release()
+		time.Sleep(10 * time.Second)
+		must(t, victim.Mend(t.Context(), Cluster))
+	case "lasting loss":
+		must(t, victim.Cut(t.Context(), Cluster))
+		release()
+		l.awaitFencing(t, struck)
+	case "one of two links":
+		must(t, victim.Cut(t.Context(), Cluster))
+		release()
+	case "power cut":
+		must(t, victim.PowerOff())
+		release()
+		l.awaitFencing(t, struck)
+	case "SSH":
+		killSSH(t, victim, f.side)
+		release()
+	case hungExit.what:
+		restartHungLibvirtd(t, victim, release)
+	case "SIGTERM sshd":
+		run(t, victim, "pkill", "^sshd")
+		release()
+		time.Sleep(2 * time.Second)
+		must(t, victim.Start(t.Context(), "sshd"))
+	default:
+		daemon, gently := strings.CutPrefix(f.what, "SIGTERM ")
+		if gently {
+			terminate(victim, daemon, release)
+		}
+		victim.Signal(syscall.SIGKILL, Named(daemon))
+		release()
+		time.Sleep(2 * time.Second)
+		l.guest.checkHistory(t)
+		switch daemon {
+		case "libvirtd":
+			must(t, victim.Start(t.Context(), daemon))
+		case "virtlogd":
+			shell(t, victim, "setsid virtlogd </dev/null >>/var/log/virtlogd.log 2>&1 &")
+		case "corosync": // cmand exits with it
+			l.endUnit(t, victim)
+			l.bringUp(t, victim)
+		default:
+			l.startUnit(t, victim)
+		}
+	}
+}
+
+// terminate tells a daemon to exit, and gives it a few seconds. systemd kills one that hangs after 90 s.
+func terminate(h *Host, daemon string, release func()) {
+	h.Signal(syscall.SIGTERM, Named(daemon))
+	time.Sleep(500 * time.Millisecond)
+	release()
+	for end := time.Now().Add(4 * time.Second); time.Now().Before(end) && len(h.Processes(Named(daemon))) > 0; {
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// restartHungLibvirtd kills a libvirtd that has begun to cancel a migration for its exit. A stopped QEMU holds it at that
+// point. A slow hook then gives a wrongly resumed copy the time to write.
+func restartHungLibvirtd(t *testing.T, h *Host, release func()) {
+	const hook = "/etc/libvirt/hooks/qemu.d/slow"
+	shell(t, h, `mkdir -p /etc/libvirt/hooks/qemu.d; printf '#!/bin/sh\n[ $2 != reconnect ] || sleep 2\n' >`+hook+"; chmod +x "+hook)
+	h.Signal(syscall.SIGSTOP, QEMU("vm1"))
+	terminate(h, "libvirtd", func() {})
+	h.Signal(syscall.SIGKILL, Named("libvirtd"))
+	h.Signal(syscall.SIGCONT, QEMU("vm1"))
+	t.Log(run(t, h, "grep", "<job ", "/run/libvirt/qemu/vm1.xml"))
+	release()
+	must(t, h.Start(t.Context(), "libvirtd"))
+	shell(t, h, "sleep 3; rm "+hook)
 }
 
 // killSSH ends the SSH connections of a migration at one end.
@@ -199,7 +258,8 @@ func (l *switchoverLab) wantOneCopy(t *testing.T) {
 		}
 		return ""
 	})
-	info, err := os.Stat(l.share.dir + "/data/vm1.img")
+	disks := strings.Fields(run(t, owner, "virsh", "domblklist", "vm1"))
+	info, err := os.Stat(owner.Path(disks[len(disks)-1]))
 	if must(t, err); info.Sys().(*syscall.Stat_t).Uid == 0 {
 		t.Error("the image of the running guest belongs to root")
 	}
@@ -232,10 +292,51 @@ func (l *switchoverLab) longestPause(t *testing.T, since time.Time) (longest tim
 	return longest.Round(time.Second)
 }
 
-// TestSwitchover loses the reply to the finish call. In release 0.8, the source then resumed the guest too.
+// TestSwitchover loses the reply to the finish call. It also restarts libvirtd at the worst moment of a migration and of
+// a disk move.
 func TestSwitchover(t *testing.T) {
+	l := newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{mirrored: true})
+	l.strikeAll(t, []phase{resumed}, migrationFault{"cmand", "source"}, shortLoss, hungExit)
+	l.strikeSteps(t, diskMove, []operationStep{unseenPivot}, "libvirtd")
+}
+
+func TestSwitchoverTerminations(t *testing.T) {
+	prereq.Long(t)
+	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, terminations("libvirtd", "cmand", "sshd", "virtlogd")...)
+}
+
+func TestSwitchoverWithoutCorosync(t *testing.T) {
+	prereq.Long(t)
+	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, terminations("corosync")...)
+}
+
+// TestSwitchoverResumedCopy resumes the source's copy while no cmand can prevent that.
+func TestSwitchoverResumedCopy(t *testing.T) {
+	prereq.Long(t)
 	l := newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{})
-	l.strikeAll(t, []phase{resumed}, migrationFault{"cmand", "source"}, shortLoss)
+	release := holdMigration(t, "vm1", l.host1, l.host2, afterReply)
+	l.host1.Signal(syscall.SIGKILL, Named("libvirtd"))
+	l.host1.Signal(syscall.SIGKILL, Named("cmand"))
+	release()
+	shell(t, l.host1, "sed -i s/perform3_done/confirm3_cancelled/ /run/libvirt/qemu/vm1.xml; /etc/rc.boot libvirtd")
+	l.guest.awaitWrite(t, time.Minute, time.Now().Add(-time.Second), l.host1)
+	l.startUnit(t, l.host1)
+	awaitScript(t, l.host1, "! pgrep -f '[g]uest=vm1,'")
+	l.awaitGuests(t, l.host2, l.guest)
+	l.wantDamage(t, l.host1, "vm1", "its copy on host1.* ran again")
+}
+
+// wantDamage expects an alarm that outlasts a restart of the cmand that has raised it, and dismisses it.
+func (p *witnessPair) wantDamage(t *testing.T, by *Host, vm, pattern string) {
+	t.Helper()
+	alarm := "the data of vm:" + vm + " may be damaged.*" + pattern
+	awaitMatch(t, p.peer(by), alarm, "clustat", "--check")
+	p.killCmand(t, by)
+	time.Sleep(15 * time.Second)
+	awaitMatch(t, by, alarm, "clustat", "--check")
+	wantFailure(t, p.peer(by), "cmand record dismiss "+vm, "no report")
+	run(t, by, "cmand", "record", "dismiss", vm)
+	awaitScript(t, p.peer(by), "! clustat --check | grep 'data of vm:"+vm+"'")
 }
 
 func TestSwitchoverOfAPair(t *testing.T) {
