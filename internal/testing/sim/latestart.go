@@ -53,7 +53,8 @@ func (o order) misleadLibvirt(h *host) {
 
 func (h *host) setForgotten(forgotten bool) {
 	for _, name := range h.Names() {
-		if r := h.Runs[name]; isVM(name) && r.Health.Fault == "" && r.Forgotten != forgotten {
+		r := h.Runs[name]
+		if affected := r.Forgotten || isVM(name) && r.Health.Fault == ""; affected && r.Forgotten != forgotten {
 			r.Forgotten = forgotten
 			h.notify(name)
 		}
