@@ -69,7 +69,7 @@ func (l *lister) services() {
 	}
 	for _, m := range l.Members {
 		for _, d := range m.Damage {
-			a := l.addService(DataDamaged, d.Service, "the data of "+d.Service+" may be damaged").because(d.Text)
+			a := l.addService(DataDamaged, d.Service, "the data of "+d.Service+" may be damaged: "+d.Text)
 			a.Command = "ssh " + cluster.ShellWord(m.Name) + " cmand record dismiss " + cluster.ShellWord(cluster.ShellWord(d.Service))
 		}
 		if names := behind[m.ID]; len(names) > 0 {
