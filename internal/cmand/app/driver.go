@@ -55,7 +55,7 @@ func openHost(p paths, node string, reports *damage.Reports, log *slog.Logger) *
 	return hypervisor.Open(hypervisor.Options{
 		RunDir:    p.runDir,
 		Starting:  guard.Starting,
-		Processes: processes(p),
+		Processes: hypervisor.NewProcesses(p.runDir),
 		Damaged:   reports.Add,
 		Node:      node,
 		StateDir:  p.stateDir,

@@ -13,7 +13,6 @@ import (
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/resource"
-	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
@@ -55,10 +54,13 @@ var serviceReader = sync.OnceValue(func() *resource.Host {
 	return h
 })
 
+// checkedProcesses serves all readiness checks of this process.
+var checkedProcesses = hypervisor.NewProcesses("")
+
 // checkReadiness checks whether this node could start the requested VMs. It runs in the calling process, and changes
 // nothing unless `rescans` is set (see readiness.Node).
 func checkReadiness(ctx context.Context, p paths, req readiness.Request, rescans bool) readiness.Report {
-	h := hypervisor.Open(hypervisor.Options{Processes: new(watchdog.Processes)})
+	h := hypervisor.Open(hypervisor.Options{Processes: checkedProcesses})
 	defer h.Disconnect()
 	n := readinessNode(p, h)
 	n.Rescans = rescans
@@ -86,7 +88,7 @@ func probeCommand(p *paths, stdout io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "probe", Hidden: true, HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
-			n := readinessNode(*p, hypervisor.Open(hypervisor.Options{Processes: new(watchdog.Processes)})) // the probes of libvirtd share one connection
+			n := readinessNode(*p, hypervisor.Open(hypervisor.Options{Processes: checkedProcesses})) // the probes of libvirtd share one connection
 			local := health.Local{
 				CheckVMs: func(ctx context.Context, req readiness.Request) readiness.Report {
 					return checkReadiness(ctx, *p, req, true)

@@ -103,7 +103,7 @@ func Open(o Options) *Host {
 	h := newHost(o.URI)
 	h.node, h.runDir, h.starting = o.Node, o.RunDir, o.Starting
 	if p := o.Processes; p != nil {
-		p.Rescan, h.runs, h.starts = rescanInterval, p.Runs, &p.Starts
+		h.runs, h.starts = p.Runs, &p.Starts
 	}
 	if o.Damaged != nil {
 		h.damaged = o.Damaged

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"fangnetz/internal/host/qemuproc"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
@@ -16,6 +17,12 @@ import (
 
 // rescanInterval is how often the hypervisor looks for a QEMU that has lost its PID file before it was first seen.
 const rescanInterval = 10 * time.Minute
+
+// NewProcesses returns a value for Options.Processes. It keeps a descriptor of each QEMU, so all Hosts of a process
+// should share it. Without `runDir`, it does not see the starts of other processes.
+func NewProcesses(runDir string) *watchdog.Processes {
+	return &watchdog.Processes{Starts: qemuproc.Starts{RunDir: runDir}, Rescan: rescanInterval}
+}
 
 // The errors of a VM that libvirt calls off too early.
 var (

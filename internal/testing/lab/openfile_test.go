@@ -35,6 +35,10 @@ func TestReplacedImage(t *testing.T) {
 			awaitScript(t, h, "clustat --check")
 		})
 	}
+	l.step(t, "the comparisons leak no descriptor", func(t *testing.T) {
+		shell(t, h, "for i in $(seq 20); do "+migrate+" --dry-run || exit; done")
+		shell(t, h, `[ $(for p in $(pgrep -f '^[^ ]*cmand'); do ls -l /proc/$p/fd; done | grep -c pidfd) -lt 20 ]`)
+	})
 	l.step(t, "renamed during the transfer", func(t *testing.T) {
 		holdMigration(t, "vm1", h, l.host2, transfer)
 		shell(t, h, onServer+"cp -p vm1.img new; mv vm1.img old; mv new vm1.img")
