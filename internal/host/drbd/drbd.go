@@ -1,4 +1,4 @@
-// Package drbd reads the state of DRBD devices, and decides whether a VM may use them. It parses
+// Package drbd reads the state and configuration of DRBD devices, and decides whether a VM may use them. It parses
 // `drbdsetup events2`, whose format DRBD 8.4 and 9 share. DRBD 9 lists no devices in /proc/drbd, and 8.4
 // has no JSON output.
 package drbd
@@ -8,17 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
-
-	"fangnetz/internal/sys/proc"
 )
 
-const (
-	upToDate = "UpToDate"
-	primary  = "Primary"
-)
+const primary = "Primary"
 
 // peerLacksWrites are the replication states in which a connected peer may lack writes of this node, whatever
 // its last known disk state is.
@@ -31,6 +26,8 @@ type Device struct {
 	Client         bool // the device is intentionally diskless
 	Suspended      bool
 	Peers          []Peer
+	Size           int64 // in KiB
+	Mark           *Mark // nil unless cmand manages the resource
 }
 
 // Peer is another node's replica, as this node sees it.
@@ -39,6 +36,7 @@ type Peer struct {
 	Connection, Role, Disk string
 	Replication            string
 	Client                 bool
+	OutOfSync              int64 // in KiB
 }
 
 // Loaded reports whether the kernel has DRBD. It runs no program. root is empty except in tests.
@@ -49,21 +47,15 @@ func Loaded(root string) bool {
 
 // Read returns the configured devices of this node.
 func Read(ctx context.Context) ([]Device, error) {
-	text, err := drbdsetup(ctx, "events2", "--now", "all")
+	text, err := drbdsetup(ctx, "events2", "--now", "--statistics", "all")
 	if err != nil {
 		return nil, err
 	}
-	return Parse(text)
-}
-
-func drbdsetup(ctx context.Context, args ...string) (string, error) {
-	stdout, stderr := proc.Head(16<<20), proc.Tail(400)
-	cmd := exec.Command("drbdsetup", args...)
-	cmd.Stdout, cmd.Stderr = stdout, stderr
-	if err := proc.Run(ctx, cmd); err != nil {
-		return "", fmt.Errorf("drbdsetup %s failed: %w %s", args[0], err, strings.TrimSpace(stderr.String()))
+	devices, err := Parse(text)
+	for i, d := range devices {
+		devices[i].Mark = ReadMark(MarkDir, d.Resource)
 	}
-	return stdout.Raw(), nil
+	return devices, err
 }
 
 // Parse reads the output of `drbdsetup events2 --now`.
@@ -94,12 +86,12 @@ func Parse(text string) (devices []Device, err error) {
 	for _, o := range objects["device"] {
 		r := find("resource", o, "name")
 		d := Device{Path: "/dev/drbd" + o["minor"], Resource: o["name"], Role: r["role"], Disk: o["disk"],
-			Client: o["client"] == "yes", Suspended: r["suspended"] != "" && r["suspended"] != "no"}
+			Client: o["client"] == "yes", Suspended: r["suspended"] != "" && r["suspended"] != "no", Size: number(o["size"])}
 		for _, c := range objects["connection"] {
 			if c["name"] == d.Resource {
 				c["volume"] = o["volume"]
 				p := find("peer-device", c, "name", "conn-name", "volume")
-				d.Peers = append(d.Peers, Peer{c["conn-name"], c["connection"], c["role"], p["peer-disk"], p["replication"], p["peer-client"] == "yes"})
+				d.Peers = append(d.Peers, Peer{c["conn-name"], c["connection"], c["role"], p["peer-disk"], p["replication"], p["peer-client"] == "yes", number(p["out-of-sync"])})
 			}
 		}
 		devices = append(devices, d)
@@ -107,21 +99,27 @@ func Parse(text string) (devices []Device, err error) {
 	return devices, nil
 }
 
+// number returns 0 for a missing statistic.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}
+
 // Connected reports whether the peer is reachable.
 func (p Peer) Connected() bool { return p.Connection == "Connected" }
 
-func (p Peer) servesData() bool { return p.Connected() && p.Disk == upToDate }
+func (p Peer) servesData() bool { return p.Connected() && p.Disk == UpToDate }
 
 // IsPrimary reports whether this node may write to the device.
 func (d Device) IsPrimary() bool { return d.Role == primary }
 
 // HasData reports whether a read would succeed, from the local disk or from a peer.
 func (d Device) HasData() bool {
-	return d.Disk == upToDate || slices.ContainsFunc(d.Peers, Peer.servesData)
+	return d.Disk == UpToDate || slices.ContainsFunc(d.Peers, Peer.servesData)
 }
 
 // Current reports whether DRBD considers this replica up to date.
-func (d Device) Current() bool { return d.Disk == upToDate || d.Client && d.HasData() }
+func (d Device) Current() bool { return d.Disk == UpToDate || d.Client && d.HasData() }
 
 // Isolated reports whether a peer may have newer data without this node knowing. If the resource has a
 // fencing policy, isolation ends when the peer is fenced, because DRBD then marks the peer's disk as
@@ -164,11 +162,11 @@ func (d Device) CheckMigration(node string) error {
 		switch {
 		case !p.Connected():
 			return refuse("is disconnected from its peer, whose copy may be old", "run drbdadm connect "+d.Resource+" on both nodes")
-		case !p.Client && p.Disk != upToDate:
+		case !p.Client && p.Disk != UpToDate:
 			return refuse("has a peer whose disk is "+p.Disk, "wait until drbdadm status shows UpToDate")
 		case !p.Client && slices.Contains(peerLacksWrites, p.Replication):
 			return refuse("has not sent all writes to its peer (replication "+p.Replication+")", "wait until drbdadm status shows Established")
-		case p.Role != primary:
+		case p.Role != primary && d.Mark == nil:
 			return refuse("is "+p.Role+" on its peer", "set allow-two-primaries, and run drbdadm primary "+d.Resource+" on the target")
 		}
 	}

@@ -1,0 +1,154 @@
+package drbd
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// ConfigDir holds the resource files.
+	ConfigDir = "/etc/drbd.d"
+	// Handler is Fangnetz's fence-peer handler.
+	Handler = "/usr/lib/fangnetz/fence-peer"
+	// Header is the first line of a resource file that ccs has written.
+	Header = "# Written by ccs --addmirror, format 1."
+)
+
+// Resource is the configuration of a resource, without its secret.
+type Resource struct {
+	Name      string
+	Place     string // FILE:LINE
+	Generated bool   // the file begins with Header
+	Self      Host
+	Peers     []Host
+	// Missing lists the lines without which a replica can silently become old.
+	Missing      []string
+	TwoPrimaries bool
+}
+
+// Host is one node's part of a resource.
+type Host struct {
+	Name    string `xml:"name,attr"`
+	Address struct {
+		Port int `xml:"port,attr"`
+	} `xml:"address"`
+	Volumes []Volume `xml:"volume"`
+}
+
+// Volume is one device of a resource.
+type Volume struct {
+	Number string `xml:"vnr,attr"`
+	Device struct {
+		Minor int `xml:"minor,attr"`
+	} `xml:"device"`
+	Disk string `xml:"disk"`
+}
+
+// Path returns the name of the device that needs no udev.
+func (v Volume) Path() string { return "/dev/drbd" + strconv.Itoa(v.Device.Minor) }
+
+// File returns the file that defines the resource.
+func (r Resource) File() string { return r.Place[:max(0, strings.LastIndex(r.Place, ":"))] }
+
+// Has reports whether a path names a device of the resource, even while that is down.
+func (r Resource) Has(path string) bool {
+	byName := "/dev/drbd/by-res/" + r.Name
+	return slices.ContainsFunc(r.Self.Volumes, func(v Volume) bool {
+		return slices.Contains([]string{v.Path(), byName, byName + "/" + v.Number, "/dev/drbd/by-disk" + strings.TrimPrefix(v.Disk, "/dev")}, path)
+	})
+}
+
+// ReadConfig returns the resources in this host's files.
+func ReadConfig(ctx context.Context) ([]Resource, error) {
+	text, err := Admin(ctx, "dump-xml", "all")
+	if err != nil {
+		return nil, err
+	}
+	self, _ := os.Hostname() // without it, no resource has a device here
+	all, err := ParseConfig(text, self)
+	for i, r := range all {
+		file, _ := os.ReadFile(r.File()) // drbdadm has just read it
+		all[i].Generated = bytes.HasPrefix(file, []byte(Header))
+	}
+	return all, err
+}
+
+// secretOption is removed before parsing, so that no error can quote it.
+var secretOption = regexp.MustCompile(`<option name="shared-secret".*`)
+
+// ParseConfig reads the output of drbdadm dump-xml on the host `self`.
+func ParseConfig(text, self string) (all []Resource, _ error) {
+	type option struct {
+		Name  string `xml:"name,attr"`
+		Value string `xml:"value,attr"`
+	}
+	var config struct {
+		Common    []option `xml:"common>section>option"`
+		Resources []struct {
+			Name    string   `xml:"name,attr"`
+			Place   string   `xml:"conf-file-line,attr"`
+			Hosts   []Host   `xml:"host"`
+			Options []option `xml:"section>option"`
+		} `xml:"resource"`
+	}
+	if err := xml.Unmarshal([]byte(secretOption.ReplaceAllString(text, "")), &config); err != nil {
+		return nil, fmt.Errorf("cannot read the output of drbdadm dump-xml: %w", err)
+	}
+	for _, found := range config.Resources {
+		options := map[string]string{"protocol": "C", "allow-two-primaries": "no"}
+		for _, o := range slices.Concat(config.Common, found.Options) {
+			options[o.Name] = o.Value
+		}
+		r := Resource{Name: found.Name, Place: found.Place, TwoPrimaries: options["allow-two-primaries"] != "no"}
+		for _, line := range [][3]string{{"net", "protocol", "C"}, {"disk", "fencing", "resource-and-stonith"}, {"handlers", "fence-peer", Handler}} {
+			if !strings.EqualFold(options[line[1]], line[2]) {
+				r.Missing = append(r.Missing, fmt.Sprintf("%s { %s %s; }", line[0], line[1], line[2]))
+			}
+		}
+		for _, h := range found.Hosts {
+			if slices.Contains(strings.Fields(h.Name), self) {
+				r.Self = h
+			} else {
+				r.Peers = append(r.Peers, h)
+			}
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// Settings are the options with which the kernel runs a resource. They differ from the file until drbdadm adjust.
+type Settings struct {
+	Unsafe       bool // protocol C or the fencing policy is missing
+	TwoPrimaries bool
+}
+
+var (
+	weakProtocol = regexp.MustCompile(`(?m)^\s*protocol\s+[AB];`)
+	attached     = regexp.MustCompile(`(?m)^\s*meta-disk\s`)
+	fencing      = regexp.MustCompile(`(?m)^\s*fencing\s+resource-and-stonith;`)
+	twoPrimaries = regexp.MustCompile(`(?m)^\s*allow-two-primaries\s+yes;`)
+)
+
+// ReadSettings returns the settings of the resources that are up, by name.
+func ReadSettings(ctx context.Context) (map[string]Settings, error) {
+	text, err := drbdsetup(ctx, "show", "all")
+	return parseSettings(text), err
+}
+
+func parseSettings(text string) map[string]Settings {
+	all := map[string]Settings{}
+	for _, resource := range resourceLine.Split(text, -1)[1:] {
+		name, _, _ := strings.Cut(resource, " ")
+		noPolicy := attached.MatchString(resource) && !fencing.MatchString(resource) // in 8.4, the policy belongs to the disk
+		all[strings.Trim(name, `"`)] = Settings{noPolicy || weakProtocol.MatchString(resource), twoPrimaries.MatchString(resource)}
+	}
+	return all
+}

@@ -1,0 +1,80 @@
+package drbd
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// The lasting states of a disk.
+const (
+	Diskless     = "Diskless"
+	Inconsistent = "Inconsistent"
+	Outdated     = "Outdated"
+	Unknown      = "DUnknown"
+	Consistent   = "Consistent" // whole, but the peer may have newer data
+	UpToDate     = "UpToDate"
+)
+
+// rank orders the states of a disk. The brief ones, such as Attaching, come first.
+func rank(disk string) int {
+	return slices.Index([]string{Diskless, Inconsistent, Outdated, Unknown, Consistent, UpToDate}, disk)
+}
+
+// State sums up the volumes of a resource with one peer. It is zero if the resource is down.
+type State struct {
+	Up, Primary, Suspended bool
+	Connected, PeerPrimary bool
+	StandAlone             bool     // DRBD does not try to connect
+	Disk, PeerDisk         string   // the worst of all volumes
+	Current                []string // the devices that are UpToDate
+	Syncing                bool
+	Percent                int // of the data that both nodes have, while Syncing
+}
+
+// StateOf returns the state of one resource.
+func StateOf(devices []Device, resource string) (s State) {
+	var size, missing int64
+	for _, d := range devices {
+		if d.Resource != resource {
+			continue
+		}
+		p := Peer{Connection: "StandAlone"}
+		if len(d.Peers) > 0 {
+			p = d.Peers[0]
+		}
+		if !s.Up {
+			s = State{Up: true, Primary: d.IsPrimary(), Suspended: d.Suspended, Connected: p.Connected(), PeerPrimary: p.Role == primary,
+				StandAlone: p.Connection == "StandAlone", Disk: UpToDate, PeerDisk: UpToDate}
+		}
+		s.Connected = s.Connected && p.Replication != "Off" // the handshake can still fail
+		s.Disk, s.PeerDisk = worse(s.Disk, d.Disk), worse(s.PeerDisk, cmp.Or(p.Disk, Unknown))
+		s.Syncing = s.Syncing || strings.Contains(p.Replication, "Sync") || strings.HasPrefix(p.Replication, "WFBitMap")
+		if d.Disk == UpToDate {
+			s.Current = append(s.Current, d.Path)
+		}
+		size, missing = size+d.Size, missing+p.OutOfSync
+	}
+	if s.Syncing && size > missing {
+		s.Percent = min(99, int(100*(size-missing)/size))
+	}
+	return s
+}
+
+func worse(a, b string) string {
+	if rank(b) < rank(a) {
+		return b
+	}
+	return a
+}
+
+// InSync reports whether both nodes have every write.
+func (s State) InSync() bool {
+	return s.Connected && !s.Syncing && s.Disk == UpToDate && s.PeerDisk == UpToDate
+}
+
+// Ahead reports whether DRBD has recorded that only this replica is current.
+func (s State) Ahead() bool { return s.Disk == UpToDate && rank(s.PeerDisk) < rank(Unknown) }
+
+// Unconfirmed reports whether the replica was current when the connection ended, and nothing is known of the peer.
+func (s State) Unconfirmed() bool { return !s.Connected && s.Disk == UpToDate && !s.Ahead() }
