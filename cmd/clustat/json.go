@@ -92,6 +92,7 @@ type jsonService struct {
 
 	Retrying     bool                  `json:"retrying,omitempty"`
 	FaultFencing *cluster.FaultFencing `json:"fault_fencing,omitempty"`
+	Mirrors      []cluster.Mirror      `json:"mirrors,omitempty"`
 }
 
 type jsonMove struct {
@@ -223,7 +224,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 				d.Services = append(d.Services, jsonService{s.Name, s.State.String(), int(s.State), append([]string{}, s.Flags.Names()...),
 					name(s.Owner), s.Owner, name(s.LastOwner), s.LastOwner, s.Restarts, s.LastTransition, append([]string{}, memberNames(st, s.DuplicateOn)...),
 					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended, move,
-					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Unready, s.Agent, s.Retrying, s.FaultFencing})
+					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Unready, s.Agent, s.Retrying, s.FaultFencing, s.Mirrors})
 			}
 		}
 	}

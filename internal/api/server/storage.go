@@ -23,3 +23,12 @@ func serveStorage(b wire.Backend, r *http.Request, req wire.StorageRequest) (any
 func serveDLMFence(b wire.Backend, r *http.Request, req wire.DLMFenceRequest) (any, error) {
 	return struct{}{}, b.FenceForDLM(r.Context(), req)
 }
+
+// serveFencePeer blocks until a managed DRBD resource may continue without its peer, or need not.
+//
+//	> POST /v1/fence/drbd
+//	> {"resource":"web"}
+//	< 200 {"status":4}
+func serveFencePeer(b wire.Backend, r *http.Request, req wire.FencePeerRequest) (any, error) {
+	return b.FencePeer(r.Context(), req)
+}

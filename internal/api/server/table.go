@@ -70,6 +70,7 @@ func routes() []route {
 		{"POST", wire.RestorePath, wire.Configure, maxRequest, withJSON(serveRestore)},
 		{"POST", wire.StoragePath, wire.Configure, maxRequest, withJSON(serveStorage)},
 		{"POST", wire.DLMFencePath, wire.Configure, maxRequest, withJSON(serveDLMFence)},
+		{"POST", wire.FencePeerPath, wire.Configure, maxRequest, withJSON(serveFencePeer)},
 		{"POST", wire.KeyPath, wire.Configure, maxRequest, withJSON(serveGenkey)},
 	}
 }

@@ -11,7 +11,9 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 const (
@@ -19,14 +21,30 @@ const (
 	// I/O stays suspended and a promotion fails.
 	exitPeerFenced exitCode = 7
 
-	// linkTimeout is how long the replication link to a member may be down before that member is fenced. A
-	// DRBD primary with a higher node ID than its peer waits three times as long, so that the two nodes do
-	// not fence each other.
-	linkTimeout  = 30 * time.Second
 	linkInterval = 5 * time.Second
 )
 
-// fencePeer is DRBD's fence-peer handler. It waits for the cluster's own fencing, and fences the peer itself
+// awaitVerdict is DRBD's fence-peer handler for a resource that cmand manages. It returns nil for any other. DRBD calls
+// the handler only once, so a suspended Primary waits for cmand without a timeout.
+func awaitVerdict(ctx context.Context, client *wire.Client) error {
+	resource := os.Getenv("DRBD_RESOURCE")
+	for drbd.ReadMark(drbd.MarkDir, resource) != nil {
+		answer, err := client.FencePeer(ctx, wire.FencePeerRequest{Resource: resource})
+		if err == nil && mirror.Verdict(answer.Status) == mirror.Unmanaged {
+			break
+		} else if err == nil {
+			return exitCode(answer.Status)
+		}
+		devices, unread := drbd.Read(ctx)
+		s := drbd.StateOf(devices, resource)
+		if waits := unread != nil || s.Primary && s.Suspended; !waits || wait.Sleep(ctx, time.Second) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fencePeer is the handler for the other resources. It waits for the cluster's own fencing, and fences the peer itself
 // only if the peer remains a member.
 func fencePeer(ctx context.Context, client *wire.Client) error {
 	resource := os.Getenv("DRBD_RESOURCE")
@@ -52,7 +70,7 @@ func fencePeer(ctx context.Context, client *wire.Client) error {
 		err = client.FenceForDLM(waiting, wire.DLMFenceRequest{Peer: peer.ID})
 		expired := waiting.Err() != nil
 		cancel()
-		timeout := linkTimeout
+		timeout := mirror.LinkTimeout
 		if status.Local > peer.ID && primary {
 			timeout *= 3
 		}

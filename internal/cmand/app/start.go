@@ -19,6 +19,7 @@ import (
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/host/redfish"
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/host/storage"
@@ -232,6 +233,8 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
 	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir
 	o.KeptLocks = n.host.KeptLocks
+	o.Mirrors = &mirror.Keeper{Self: me.ID, Guest: n.host.GuestRuns, Log: b.log}
+	n.host.UseMirrors(o.Mirrors)
 	o.Links = netlink.Read
 	o.Multipaths = func(ctx context.Context) ([]storage.Multipath, error) {
 		return storage.Multipaths(ctx, "", storage.Local().System.Run)

@@ -58,6 +58,9 @@ func storageCommand(p *paths, stdout io.Writer) *cli.Command {
 			action("stop-unit", "", storageScript.stopUnit),
 			{Name: "fence", Hidden: true, Action: func(c *cli.Context) error { return fenceForDLM(c.Context, wire.New(p.socket), c.App.Reader) }},
 			{Name: "fence-peer", Hidden: true, Action: func(c *cli.Context) error {
+				if verdict := awaitVerdict(c.Context, wire.New(p.socket)); verdict != nil {
+					return verdict
+				}
 				return acrossRestart(c.Context, *p, func() error { return fencePeer(c.Context, wire.New(p.socket)) })
 			}},
 			{Name: "lvmlockd-unmanaged", Hidden: true, Action: func(*cli.Context) error {

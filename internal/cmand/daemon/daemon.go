@@ -21,6 +21,7 @@ import (
 	"fangnetz/internal/host/damage"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/host/storage"
@@ -220,6 +221,8 @@ type Options struct {
 	Persister Persister
 	// DiskMover checks disk moves. If it is nil, they are refused.
 	DiskMover DiskMover
+	// Mirrors manages DRBD resources. New sets its Cluster. If it is nil, drbd="manage" has no effect.
+	Mirrors *mirror.Keeper
 	// StartGuard is the libvirt hook. If it is nil, start_guard has no effect.
 	StartGuard *startguard.Guard
 	// LibvirtStatus is the directory in which libvirt describes its running domains. It may be empty.
@@ -339,7 +342,7 @@ func New(o Options, config string) *Daemon {
 	d.openRecords(&o)
 	use := newDiskTracker(o, self, d.executor.Records)
 	d.holder = holder{link: l, dir: filepath.Join(o.RunDir, "holds"), disks: o.DiskMover}
-	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use}
+	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use, mirrors: o.Mirrors}
 	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
 	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
 	d.executor.moves, d.executor.keptLocks, d.healthChecks.checkRecord = &d.diskMoves, o.KeptLocks, d.executor.checkRecord
@@ -347,6 +350,9 @@ func New(o Options, config string) *Daemon {
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	d.hardStops, d.deliveries = openHardStops(l, &o, d.history), deliveries{}
+	if o.Mirrors != nil {
+		o.Mirrors.Cluster = &mirrorLink{d: d}
+	}
 	if o.Sizer != nil {
 		d.executor.meter = &meter{Sizer: o.Sizer}
 	}
@@ -416,6 +422,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.monitorLoad(inner) })
 	d.wg.Go(func() { d.followAlarms(inner) })
 	d.startAudits(inner)
+	if d.o.Mirrors != nil {
+		d.files.Go(func() { d.o.Mirrors.Run(inner) })
+	}
 	if d.o.Damage != nil {
 		d.files.Go(func() { d.damage.run(inner) })
 	}
@@ -458,6 +467,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	ends(&d.files, filesTime)
 	if errors.Is(err, local.ErrLeft) {
 		d.left()
+		d.leaveMirrors()
 	}
 	return err
 }

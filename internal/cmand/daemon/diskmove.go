@@ -17,6 +17,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -42,9 +43,10 @@ type moveQuestion struct {
 // diskMoves serves clusvcadm --move-disk up to the point at which local.Core takes over.
 type diskMoves struct {
 	*link
-	mover  DiskMover // may be nil
-	checks *healthChecks
-	use    *diskuse.Tracker
+	mover   DiskMover // may be nil
+	checks  *healthChecks
+	use     *diskuse.Tracker
+	mirrors *mirror.Keeper // may be nil
 }
 
 // MoveDisk implements wire.ToolBackend.
@@ -114,6 +116,13 @@ func (d *diskMoves) beginMove(ctx context.Context, q moveQuestion) (mv cluster.D
 		return mv, err
 	}
 	svc := c.Service(q.Service)
+	if d.mirrors != nil {
+		checked, err := d.mirrors.Borrow(ctx, svc.Name, q.To)
+		defer checked()
+		if err != nil {
+			return mv, err
+		}
+	}
 	mv, probe, probeXML, err := d.mover.PlanDiskMove(ctx, svc.Name,
 		cluster.DiskMove{ID: rand.Text(), Node: d.self, By: q.By, Disk: q.Disk, To: q.To, Bandwidth: q.Bandwidth})
 	defer d.mover.RemoveProbe(context.WithoutCancel(ctx), probe)

@@ -134,9 +134,7 @@ func (d *Daemon) performRebootTask(ctx context.Context, a rgmanager.RebootTask) 
 	case a.Step == cluster.RebootRebooting:
 		err = d.o.Rebooter.Reboot(ctx, a.Options.StopVMs)
 	case a.Step == cluster.RebootVerifying:
-		limited, cancel := context.WithTimeout(ctx, a.Options.BootTime())
-		defer cancel()
-		err = d.o.Rebooter.AwaitSync(limited)
+		err = d.awaitSync(ctx, a.Options.BootTime())
 	}
 	if ctx.Err() != nil {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/hardstop"
@@ -34,6 +35,7 @@ type unreplicated struct {
 	MoveDisk     *moveQuestion        `json:",omitempty"`          // asks the owner to begin a disk move
 	DiskTarget   *targetQuestion      `json:",omitempty"`          // asks what is at the target of a disk move
 	Replacement  *replacementQuestion `json:",omitempty"`          // asks whether the devices of a service have been replaced
+	Mirror       *mirrorQuestion      `json:",omitempty"`          // asks to change a DRBD replica
 	Answer       *answer              `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep      *keyStep             `json:",omitempty"`
 	KeyDone      *keyDone             `json:",omitempty"`
@@ -70,6 +72,7 @@ type answer struct {
 	Running   bool                    `json:",omitempty"` // answers unreplicated.Persist
 	Move      *wire.DiskMoveAnswer    `json:",omitempty"` // answers unreplicated.MoveDisk
 	Devices   []rgmanager.Replacement `json:",omitempty"` // answers unreplicated.Replacement
+	Mirror    *mirror.Reply           `json:",omitempty"` // answers unreplicated.Mirror
 	HasData   bool                    `json:",omitempty"` // qualifies Problem: nothing uses the target of a disk move, but it has data
 	Problem   string                  `json:",omitempty"` // why the request failed
 
@@ -152,6 +155,9 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	}
 	if q := what.Replacement; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerReplacement(ctx, *q) })
+	}
+	if q := what.Mirror; q != nil && q.On == d.self && d.o.Mirrors != nil {
+		d.wg.Go(func() { d.answerMirror(ctx, *q) })
 	}
 	if q := what.Abort; q != nil && q.On == d.self {
 		d.wg.Go(func() {

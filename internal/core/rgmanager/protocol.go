@@ -14,6 +14,7 @@ const (
 const (
 	featureDiscrepancies = 17 // the owner reports where libvirt or a path is wrong about a guest, and a stale one is restarted
 	featureDamage        = 17 // the members report past events that may have harmed the data of a VM
+	featureMirrors       = 17 // the members report their DRBD replicas, and a rolling reboot waits for a resynchronization
 	featureOpenStarts    = 17 // a request does not succeed by a start that libvirtd is still working on
 	featureHungStarts    = 17 // fault_fencing does not wait for a start on hung storage
 	featureSelfFenced    = 17 // a watchdog rules out no VM that was added in its node's absence, also after a restart of cmand
@@ -44,6 +45,7 @@ func (m *Manager) dropProtocol17() {
 		s.Impairment.Discrepancy = cluster.Discrepancy{}
 	}
 	for _, n := range m.allNodes {
+		n.Health.Replicas = nil
 		if n.Audit != nil && n.Audit.Damage != nil {
 			audit := *n.Audit
 			audit.Damage, n.Audit = nil, &audit

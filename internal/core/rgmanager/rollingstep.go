@@ -173,6 +173,11 @@ func (m *Manager) advanceRolling() bool {
 		m.failTurn(t, why)
 		return false
 	}
+	if resource := m.awaitedMirror(t); resource != "" {
+		m.stopTimer(rollingTimer, 0)
+		m.RollingStep.Waiting = reason.New(whyMirrorSyncs, resource)
+		return false
+	}
 	step, hadDrain := t.Step, m.node(t.Node).Drain != nil
 	m.RollingStep.Waiting = m.advanceTurn(t)
 	if t.Step != step || m.Rolling.stopped() || !hadDrain && m.node(t.Node).Drain != nil {

@@ -60,6 +60,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		}
 	}
 	online, anyProblems, coming := m.eligible(), m.anyProblems(), comingFences{m: m}
+	mirroring := m.nodesWhere((*node).hasReplicas)
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
 			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.Shown(s.Changed) / 1000,
@@ -83,7 +84,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			svc.Discrepancy = s.Impairment.Discrepancy.Kind
 		}
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
-		svc.FaultFencing = coming.of(s)
+		svc.FaultFencing, svc.Mirrors = coming.of(s), m.mirrorsOf(s, mirroring)
 		st.Services = append(st.Services, svc)
 	}
 	return st

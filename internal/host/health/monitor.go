@@ -67,6 +67,7 @@ type Monitor struct {
 	due      map[string]bool // names of the services that are due for a check
 	rivals   map[string][]string
 	degraded []string
+	replicas []cluster.Replica
 	wiring   wiring
 	report   cluster.NodeHealth
 

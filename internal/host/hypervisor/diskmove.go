@@ -112,6 +112,11 @@ func (h *Host) beginCopy(ctx context.Context, name string, mv cluster.DiskMove) 
 	if err != nil {
 		return j, err
 	}
+	opened, err := h.borrowMirror(ctx, name, mv.To)
+	defer opened()
+	if err != nil {
+		return j, err
+	}
 	target, err := h.examineTarget(ctx, mv.To)
 	j = diskJournal{Move: mv, DomainID: source.live.ID, Sliced: target.Size > mv.Size}
 	switch {
@@ -217,7 +222,12 @@ func (h *Host) EndDiskMove(ctx context.Context, name string, mv cluster.DiskMove
 			end.Warning = strings.TrimPrefix(end.Warning+"; "+mv.To+" is larger than the disk, which grows to that size at the VM's next start", "; ")
 		}
 	case !disk.moved && j.Move.Phase == cluster.DiskCopying && !end.Stopped:
-		if err := h.discardTarget(ctx, mv.To, mv.Device); err != nil {
+		erased, err := h.borrowMirror(ctx, name, mv.To)
+		defer erased()
+		if err == nil {
+			err = h.discardTarget(ctx, mv.To, mv.Device)
+		}
+		if err != nil {
 			h.note(name, "cannot remove the incomplete copy: "+err.Error())
 		}
 	}

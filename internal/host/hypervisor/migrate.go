@@ -121,6 +121,10 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, err
 	}
+	defer h.demoteMirrors(after, m.Name, volumeTimeout)
+	if err := h.shareMirrors(ctx, m.Name, checked); err != nil {
+		return StillHere, err
+	}
 	reattach, err := h.detachMetadata(ctx, here, there, m)
 	defer func() { reattach(after, t.arrived) }()
 	if err != nil {

@@ -159,6 +159,11 @@ func (h *Host) start(ctx context.Context, svc conf.Service, from source, definit
 			err = fmt.Errorf("%w; %v", err, inactive)
 		}
 	}()
+	opened, err := h.promoteMirrors(ctx, svc.Name, images)
+	defer opened()
+	if err != nil {
+		return false, err
+	}
 	if err := h.activateVolumes(ctx, svc, images); err != nil {
 		return false, err
 	}

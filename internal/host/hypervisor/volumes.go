@@ -27,6 +27,8 @@ type volumeState struct {
 	root  string // prefix for storage.HasVolumes; empty except in tests
 	shell storage.Shell
 	vms   sync.Map // *vmVolumes by VM name
+
+	mirrors Mirrors // may be nil
 }
 
 // vmVolumes serializes the volume operations of one VM.
@@ -184,6 +186,7 @@ func (h *Host) devicesBeforeStop(ctx context.Context, name string) []blockDevice
 // additional ones that the caller passes. A deactivation that takes longer than the given duration continues
 // in the background. KeptLocks tells whether it has left a lock that no other node can take over.
 func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevice, wait time.Duration) {
+	h.demoteMirrors(ctx, name, wait)
 	vm := h.volumes.of(name)
 	if vm == nil {
 		return

@@ -275,7 +275,8 @@ func (c *vmCheck) backingChain(ctx context.Context, d domxml.Disk, l storage.Loc
 		c.onStorage(ctx, func() {
 			header, err = storage.Read(ctx, c.survey, l, func() (Qcow2, error) { return ReadQcow2(c.Root + path) })
 		})
-		if errors.Is(err, fs.ErrPermission) || !c.require(lookupError(err), need("image", path), command) {
+		unreadable := errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EMEDIUMTYPE) // the latter is a DRBD Secondary
+		if unreadable || !c.require(lookupError(err), need("image", path), command) {
 			return
 		}
 		if filepath.IsAbs(header.DataFile) && d.Source.Data == nil {

@@ -69,7 +69,9 @@ func judgeReplica(all []drbd.Device, t Target) (drbd.Device, error) {
 		return d, outage(cluster.Blocker, "(resource %s) is not up to date; connect it, and wait until drbdadm status shows UpToDate", d.Resource)
 	case d.Suspended:
 		return d, outage(cluster.Blocker, "(resource %s) has suspended I/O; restore the replication link, or wait until the peer is fenced", d.Resource)
-	case d.Isolated():
+	case d.Mark != nil && d.Mark.Objection != "":
+		return d, outage(cluster.Blocker, "(resource %s) %s", d.Resource, d.Mark.Objection)
+	case d.Isolated() && d.Mark == nil: // the peer of a managed replica outdates it before it writes alone
 		return d, outage(cluster.StartBlocker, "(resource %s) is disconnected from its peer, so this copy may be old; run drbdadm connect %[1]s on both nodes", d.Resource)
 	}
 	return all[i], nil

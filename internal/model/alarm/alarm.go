@@ -117,6 +117,7 @@ func (f Facts) conditions() []Alarm {
 	}
 	l.quorum()
 	l.nodes()
+	l.mirrors()
 	l.services()
 	l.modes()
 	l.quorumDevice()

@@ -41,6 +41,8 @@ const (
 	WatchdogTest    Code = "watchdog_test"
 	MigrationPath   Code = "migration_path"
 	StoragePath     Code = "storage_path"
+	MirrorDegraded  Code = "mirror_degraded"
+	MirrorStale     Code = "mirror_stale"
 	Unprotected     Code = "unprotected"
 	LinkDown        Code = "link_down"
 	NodeFlapping    Code = "node_flapping"
@@ -123,6 +125,8 @@ var Kinds = []Kind{
 	{WatchdogTest, Warning, defectDelay, lasting, "Use another driver, restart cmand, and run fence_check --prove. That test resets nodes, so all services must be disabled.", "wdctl", ofReport},
 	{MigrationPath, Warning, bootDelay, lasting, "Fix the cause. Until then, the shutdown of a host restarts its guests.", "cmand doctor", ofReport},
 	{StoragePath, Warning, defectDelay, lasting, "Repair the path before the next one fails.", "ssh SUBJECT multipath -ll", ofReport},
+	{MirrorDegraded, Warning, joinDelay, lasting, "Start the other node, or repair the replication link. Until then, the VM cannot fail over.", "", ofCluster},
+	{MirrorStale, Critical, IncidentDelay, lasting, "Start the other node, or repair the replication link. The VM then starts by itself.", "", ofCluster},
 	{Unprotected, Warning, 3 * bootDelay, lasting, "Fix the cause before that node fails.", "", ofReport},
 	{NodeFlapping, Warning, 0, lasting, "Check its cable, its switch port and its load. No guest starts or moves while it is lost.", "ssh SUBJECT journalctl -k -g Link", ofCluster},
 	{LinkDown, Warning, IncidentDelay, transient, "Repair the link while the cluster uses the others.", "corosync-cfgtool -s", ofNode},

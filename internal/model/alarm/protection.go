@@ -55,7 +55,7 @@ func (l *lister) explains(r cluster.Risk) bool {
 		})
 	}
 	alone := !slices.ContainsFunc(l.Members, func(m cluster.Member) bool { return usable(m) && m.Name != r.Node })
-	return alone && l.has(NodeOffline, NodeUnusable, NodeNotMember)
+	return alone && l.has(NodeOffline, NodeUnusable, NodeNotMember) || l.mirrorExplains(r)
 }
 
 func (l *lister) capacity() {

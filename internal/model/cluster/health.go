@@ -111,6 +111,8 @@ type NodeHealth struct {
 	Rivals map[string][]string `json:",omitempty"`
 	// Degraded lists the multipath devices that have lost some of their paths.
 	Degraded []string `json:",omitempty"`
+	// Replicas lists the DRBD resources that cmand manages for VMs, sorted by resource.
+	Replicas []Replica `json:",omitempty" since:"17"`
 	// Wired lists the bridges and interfaces of VMs that have an uplink, with or without a carrier. It is sorted.
 	Wired []string `json:",omitempty"`
 	// Unwired lists the links that have lost their uplink port while this cmand ran, and thus not in a reboot.
@@ -146,6 +148,7 @@ func CPUWarning(from, to string) string {
 func (h NodeHealth) Equal(other NodeHealth) bool {
 	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
 	sameDisks := slices.Equal(h.Locked, other.Locked) && slices.Equal(h.Degraded, other.Degraded) && maps.EqualFunc(h.Rivals, other.Rivals, slices.Equal)
+	sameDisks = sameDisks && slices.Equal(h.Replicas, other.Replicas)
 	sameLinks := slices.Equal(h.Wired, other.Wired) && slices.Equal(h.Unwired, other.Unwired) && slices.EqualFunc(h.Portless, other.Portless, Problem.equal)
 	sameServices := h.Hooks == other.Hooks && maps.EqualFunc(h.Services, other.Services, ServiceFacts.Equal)
 	return sameCPU && sameDisks && sameLinks && sameServices && slices.EqualFunc(h.Problems, other.Problems, Problem.equal)

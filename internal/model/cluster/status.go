@@ -205,6 +205,8 @@ type Service struct {
 	Unready bool `json:"unready,omitempty"`
 	// Agent is the state of the guest agent of a started VM with heartbeat="agent". It is empty until it is known.
 	Agent AgentState `json:"agent,omitempty"`
+	// Mirrors lists the DRBD resources that cmand manages for the VM.
+	Mirrors []Mirror `json:"mirrors,omitempty"`
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`
 }

@@ -66,6 +66,8 @@ type Config struct {
 	Memory MemoryPath `json:"-"`
 	// OperatorConsole is set by console="operators". Otherwise a VM's console needs the right to configure.
 	OperatorConsole bool
+	// ManageDRBD is set by drbd="manage": the Primary of a VM's DRBD resource follows the VM.
+	ManageDRBD bool
 	// ShutdownPolicy determines what happens to a node's services when its host shuts down or reboots; the
 	// default is stop. ShutdownTimeout limits the time for migrating them away; the default is 300 s. Both
 	// are Fangnetz extensions: <rm shutdown_policy shutdown_timeout>.

@@ -37,6 +37,7 @@ type toggle struct{ key, off, on string }
 
 var (
 	consoleToggle       = toggle{"console", "admins", "operators"}
+	drbdToggle          = toggle{"drbd", "manual", "manage"}
 	readyToggle         = toggle{"ready", "started", "agent"}
 	heartbeatToggle     = toggle{"heartbeat", "none", "agent"}
 	guestShutdownToggle = toggle{"guest_shutdown", "restart", "disable"}

@@ -29,6 +29,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	r.flag(rm, "start_guard", &c.StartGuard)
 	r.wholeSeconds(rm, "busy_timeout", &c.BusyTimeout)
 	r.toggle(rm, consoleToggle, &c.OperatorConsole)
+	r.toggle(rm, drbdToggle, &c.ManageDRBD)
 	r.toggle(rm, guestShutdownToggle, &r.set.services["vm"].VM.Guest.StaysOff)
 	c.Placement, c.Balance = r.placement(rm), r.balance(rm)
 	var shutdown time.Duration

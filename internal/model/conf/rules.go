@@ -185,6 +185,7 @@ var rmRules = []Rule{
 			{"start_guard", Flag, "", "0", "Install a libvirt hook on each node that refuses to start a managed VM where the cluster does not allow it.", Extension},
 			{"busy_timeout", Number, "s", "3600", "Time for which a drain or a shutdown waits for a VM that has a libvirt job, frozen file systems or a hold.", Extension},
 			{"guest_shutdown", "restart|disable", "", "restart", "What happens to a VM whose guest powers itself off. With restart, its recovery policy applies. With disable, it stays off until you run clusvcadm -e.", Extension},
+			{"drbd", "manual|manage", "", "manual", "With manage, cmand brings up the DRBD resources that are disks of VMs, and makes each Primary where its VM runs; see cluster-storage(5).", Extension},
 			{"console", "admins|operators", "", "admins", "Who may open the console of a VM in luci: only users who may change the configuration, or also operators. A console can give full control of the guest.", Extension},
 			{"failback_delay", Number, "s", "0", "Time for which a node that failed must be a member before services fail back to it. The time also begins when its storage or uplink works again.", Extension},
 		},

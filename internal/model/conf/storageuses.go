@@ -11,6 +11,7 @@ type StorageUses struct {
 	Mounts    []string // mount points of file system resources
 	Devices   []string // devices of file system resources
 	Groups    []string // volume groups of <lvm> resources
+	Replicas  []string // resources of <drbd> elements
 	Addresses []string // of <ip> resources
 
 	Reserved []string // the devices of fence_scsi and fence_mpath
@@ -37,6 +38,8 @@ func StorageUsesOf(text []byte) (u StorageUses) {
 			add(&u.Devices, e, "device")
 		case "lvm":
 			add(&u.Groups, e, "vg_name")
+		case "drbd":
+			add(&u.Replicas, e, "resource")
 		case "ip":
 			add(&u.Addresses, e, "address")
 		case "fencedevice":

@@ -52,6 +52,7 @@ func (d *Document) summaries() []summary {
 		property{key: "fault_timeout", value: sec(c.FaultTimeout)}, property{key: "fault_fencing", value: bit(c.FaultFencing)},
 		property{key: "failback_delay", value: sec(c.FailbackDelay)},
 		property{key: "start_guard", value: bit(c.StartGuard)}, property{key: "busy_timeout", value: sec(c.BusyTimeout)}, consoleToggle.property(c.OperatorConsole),
+		drbdToggle.property(c.ManageDRBD),
 		property{key: "shutdown_policy", value: c.ShutdownPolicy}, property{key: "shutdown_timeout", value: c.shutdownTimeoutText()}))
 	for _, fd := range c.Domains {
 		var members []string

@@ -87,6 +87,13 @@ var faults = map[alarm.Code]func(pair){
 	alarm.WatchdogTest:    defect(cluster.DefectWatchdogTest),
 	alarm.MigrationPath:   defect(cluster.DefectMigration),
 	alarm.StoragePath:     defect(cluster.DefectStoragePath),
+	alarm.MirrorDegraded: func(p pair) {
+		p.vm.Mirrors = append(p.vm.Mirrors, cluster.Mirror{Resource: "a", State: cluster.MirrorSyncing, GoodCopies: 1, Node: 1, Data: cluster.ReplicaCurrent, Percent: 40})
+		p.risk(cluster.RiskPlacement)
+	},
+	alarm.MirrorStale: func(p pair) {
+		p.vm.Mirrors = append(p.vm.Mirrors, cluster.Mirror{Resource: "b", State: cluster.MirrorDisconnected, Node: 1, Data: cluster.ReplicaOutdated})
+	},
 	alarm.Unprotected:     func(p pair) { p.risk(cluster.RiskMemory) },
 	alarm.NodeFlapping:    func(p pair) { p.peer.Flapping = true },
 	alarm.LinkDown:        func(p pair) { p.st.LinksDown = []cluster.Link{{Node: 2, Number: 1}} },

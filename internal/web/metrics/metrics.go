@@ -71,6 +71,8 @@ var (
 	serviceSeen    = gauge("fangnetz_service_duplicates", "Number of nodes running the service during a split brain, otherwise 0.", "service")
 	recordBehind   = gauge("fangnetz_vm_record_behind", "Whether a member lacks the current state of a VM.", "service")
 	noFailover     = gauge("fangnetz_vm_no_failover_target", "Whether a started VM could not start on any other node.", "service")
+	mirrorCopies   = gauge("fangnetz_vm_mirror_good_copies", "Current copies of a DRBD resource that cmand manages.", "service", "resource")
+	mirrorSynced   = gauge("fangnetz_vm_mirror_sync_ratio", "Share of the data that both nodes have; present during a resynchronization.", "service", "resource")
 	notReady       = gauge("fangnetz_vm_not_ready", "Always 1; present for each node on which a VM could not start.", "service", "node")
 	migrationDone  = gauge("fangnetz_migration_processed_bytes", "Bytes transferred by the running migration.", "service", "from", "to")
 	migrationTotal = gauge("fangnetz_migration_total_bytes", "Total bytes that the running migration must transfer.", "service", "from", "to")
@@ -314,6 +316,12 @@ func service(s cluster.Service, p wire.Event, emit emitFunc) {
 		return
 	}
 	emit(noFailover, truth(s.NoFailoverTarget), s.Name)
+	for _, m := range s.Mirrors {
+		emit(mirrorCopies, float64(m.GoodCopies), s.Name, m.Resource)
+		if m.State == cluster.MirrorSyncing {
+			emit(mirrorSynced, float64(m.Percent)/100, s.Name, m.Resource)
+		}
+	}
 	for _, n := range s.NotReady {
 		emit(notReady, 1, s.Name, nodeName(p, n.Node))
 	}

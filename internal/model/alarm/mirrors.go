@@ -1,0 +1,64 @@
+package alarm
+
+import (
+	"cmp"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+var mirrorActions = map[cluster.MirrorState]string{
+	cluster.MirrorSyncing:    "Keep both nodes running until it has finished.",
+	cluster.MirrorDiskFailed: "Drain the node with the failed disk, and replace the disk. Then repeat ccs --addmirror.",
+	cluster.MirrorStandAlone: "Run drbdadm connect on both nodes. If dmesg then reports a split brain, see cluster-storage(5).",
+	cluster.MirrorDown:       "Run drbdadm up on that node. On a new disk or host, repeat ccs --addmirror instead.",
+}
+
+// mirrors reports the DRBD resources of VMs that lack a second good copy.
+func (l *lister) mirrors() {
+	away := slices.ContainsFunc(l.Members, func(m cluster.Member) bool { return m.Drained && !m.Online })
+	for i := range l.Services {
+		s := &l.Services[i]
+		for _, m := range s.Mirrors {
+			status := "drbdadm status " + cluster.ShellWord(m.Resource)
+			switch {
+			case m.Problem != "":
+				l.addService(MirrorDegraded, s.Name, s.Name+" is not protected: "+m.Problem).Action = "Correct the configuration of DRBD."
+			case m.GoodCopies == 0:
+				l.staleMirror(s, m, status)
+			case m.GoodCopies == 1:
+				a := l.addService(MirrorDegraded, s.Name, s.Name+" has only one good copy, on "+l.nodeName(m.Node)+": "+m.Describe())
+				a.Action, a.Command = cmp.Or(mirrorActions[m.State], a.Action), status
+				a.plannedIf((away || rolling(l.Status)) && m.State != cluster.MirrorDiskFailed)
+			}
+		}
+	}
+}
+
+func (l *lister) staleMirror(s *cluster.Service, m cluster.Mirror, status string) {
+	node := l.nodeName(m.Node)
+	text := s.Name + " waits for its newest data: the copy of DRBD resource " + m.Resource + " on " + node
+	override := "; if the other node is lost for good, run '" + cluster.ForcePromotion(m.Resource) + "' on " + node + "; that loses all writes which this copy lacks"
+	switch {
+	case m.Data == cluster.ReplicaUnusable:
+		text += " is incomplete, down or without a disk"
+	case m.State == cluster.MirrorSyncing: // the other node has yet to report
+		text += " is being updated"
+	case m.Data == cluster.ReplicaOutdated:
+		text += " is outdated" + override
+	default:
+		text += " may be old" + override
+	}
+	a := l.addService(MirrorStale, s.Name, text)
+	if a.Command = status; s.State == cluster.Disabled {
+		a.Severity = Warning
+	}
+}
+
+// mirrorExplains reports whether each VM of a risk has an alarm about its mirror.
+func (l *lister) mirrorExplains(r cluster.Risk) bool {
+	unnamed := func(service string) bool {
+		return !slices.ContainsFunc(l.all, func(a Alarm) bool { return a.Code == MirrorDegraded && a.Service == service })
+	}
+	return len(r.Services) > 0 && !slices.ContainsFunc(r.Services, unnamed)
+}
