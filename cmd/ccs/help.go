@@ -22,6 +22,9 @@ Daily actions:
                                Change attributes of a VM, node, fence device or
                                rm, and keep the others; -i accepts a fence device
                                or migration path that fails its test
+      --addmirror <name> <device>
+                               Mirror a blank device between two nodes with DRBD,
+                               as a disk for a VM; accepts --dry-run
       --lsservices, --lsnodes, --getconf
                                Show the configuration
       --sync --activate        Activate the edits of this node

@@ -111,11 +111,12 @@ var actions = []action{
 	{"change", true, (*command).changeObject},
 	{"setwitness", false, (*command).setWitness},
 	{"addbmc", true, (*command).addBMCs},
+	{"addmirror", true, (*command).addMirror},
 }
 
 // newerActions and newerModifiers came after release 0.4. They make no earlier abbreviation ambiguous.
 var (
-	newerActions   = []string{"setup", "joinnode", "change", "setwitness", "addbmc"}
+	newerActions   = []string{"setup", "joinnode", "change", "setwitness", "addbmc", "addmirror"}
 	newerModifiers = []string{"bmc-user", "password-file", "dry-run"}
 )
 
@@ -125,7 +126,7 @@ func (q request) checkNewer() error {
 	alone := len(asked) == 1 && slices.Contains(newerActions, asked[0].name)
 	for _, name := range slices.Concat(newerActions, newerModifiers) {
 		if q.has(name) && !alone {
-			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode, --change, --setwitness or --addbmc", name)
+			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode, --change, --setwitness, --addbmc or --addmirror", name)
 		}
 	}
 	addsNodes := q.has("setup") || q.has("joinnode")

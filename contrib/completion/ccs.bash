@@ -16,7 +16,7 @@ _ccs() {
 		esac
 	done
 	case $previous in
-	-f | --file | --savecluster | --restorecluster | --password-file | --setup | --joinnode | --addbmc | --bmc-user | --setwitness | --witness) offers= ;;
+	-f | --file | --savecluster | --restorecluster | --password-file | --setup | --joinnode | --addbmc | --addmirror | --bmc-user | --setwitness | --witness) offers= ;;
 	--change) offers="rm $(_ccs_names lsnodes) $(_ccs_names lsfencedev) $(_ccs_services)" ;;
 	-h | --host | --rmnode | --retirenode | --addalt | --rmalt | --lsfenceinst) offers=$(_ccs_names lsnodes) ;;
 	--rmfencedev | --addfenceinst | --rmfenceinst | --addunfenceinst | --rmunfenceinst) offers=$(_ccs_names lsfencedev) ;;
@@ -33,7 +33,7 @@ _ccs() {
 			--setlogging --addlogging --rmlogging --setmulticast --setaltmulticast --exp --exprm --getschema --sync --help
 			--host --usealt --file --ignore --password --activate --backup --debug --nodeid --votes --noenable --nodisable
 			--nounfence --releasevm --retirenode --savecluster --restorecluster --setup --joinnode --change
-			--bmc-user --password-file --dry-run --setwitness --witness --addbmc --no-bmc --redfish --ssl-insecure --second-link'
+			--bmc-user --password-file --dry-run --setwitness --witness --addbmc --addmirror --no-bmc --redfish --ssl-insecure --second-link'
 		[[ $current == -* ]] || offers=$(_ccs_names lsnodes) ;;
 	esac
 	COMPREPLY=()

@@ -15,6 +15,7 @@ import (
 
 	"fangnetz/internal/host/ringrules"
 
+	"fangnetz/internal/admin/mirrorsetup"
 	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/host/audit"
 	"fangnetz/internal/host/fence"
@@ -37,9 +38,10 @@ type Question struct {
 	NeedsWatchdog bool `json:",omitempty"`
 	// Exchange replaces all other checks. Slow lookups would make the hosts miss each other's packets.
 	Exchange *Exchange
-	// Witness and Watchdog also replace the checks. Unlike them, they can change the host.
-	Witness  *witness.Request `json:",omitempty"`
-	Watchdog bool             `json:",omitempty"` // load softdog if the host has no watchdog device
+	// Witness, Mirror and Watchdog also replace the checks. Unlike them, they can change the host.
+	Witness  *witness.Request     `json:",omitempty"`
+	Mirror   *mirrorsetup.Request `json:",omitempty"`
+	Watchdog bool                 `json:",omitempty"` // load softdog if the host has no watchdog device
 	// OfferKeys asks for the SSH keys that the logins to Login lack. Trust has host keys for known_hosts, by node.
 	OfferKeys bool              `json:",omitempty"`
 	Trust     map[string]string `json:",omitempty"`
@@ -61,9 +63,10 @@ type Answer struct {
 
 	Networks []Network `json:",omitempty"`
 
-	Witness *witness.Reply `json:",omitempty"`
-	Loaded  bool           `json:",omitempty"` // softdog has been loaded
-	Armed   bool           `json:",omitempty"` // cmand uses the watchdog device
+	Witness *witness.Reply     `json:",omitempty"`
+	Mirror  *mirrorsetup.Reply `json:",omitempty"`
+	Loaded  bool               `json:",omitempty"` // softdog has been loaded
+	Armed   bool               `json:",omitempty"` // cmand uses the watchdog device
 
 	Keys        Keys             `json:",omitzero"`
 	Mixed       []string         `json:",omitempty"` // describes the nodes that are in another network
@@ -89,6 +92,8 @@ func Examine(ctx context.Context, q Question) Answer {
 		return q.Exchange.run(ctx)
 	case q.Witness != nil:
 		return Answer{Witness: new(witness.Host{}.Do(ctx, *q.Witness))}
+	case q.Mirror != nil:
+		return Answer{Mirror: new(mirrorsetup.Do(ctx, *q.Mirror))}
 	case q.Corosync != "":
 		return otherCorosync(q.Corosync)
 	case q.Networks:
