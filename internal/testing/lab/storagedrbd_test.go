@@ -11,12 +11,12 @@ import (
 
 // drbdGuide returns the four code blocks of the manual's section, with the lab's names and disk.
 func (r *sanRig) drbdGuide(t *testing.T) (resource, up, first, promote string) {
-	text, err := os.ReadFile("../../../docs/storage.md")
+	text, err := os.ReadFile("../../../man/cluster-storage.5")
 	r.check(t, err)
-	_, section, _ := strings.Cut(string(text), "\n## Two nodes on DRBD\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	_, section, _ := strings.Cut(string(text), "\n.Ss DRBD with two Primaries\n")
+	section, _, _ = strings.Cut(section, "\n.Ss ")
 	parts := strings.Split(strings.NewReplacer("/dev/sdb", "/dev/loop0", "node1.example.com", r.host1.FQDN(), "node2.example.com", r.host2.FQDN(),
-		"192.168.20.1", r.host1.Address(Public), "192.168.20.2", r.host2.Address(Public)).Replace(section), "```\n")
+		"192.168.20.1", r.host1.Address(Public), "192.168.20.2", r.host2.Address(Public), ".Bd -literal -offset indent", ".Ed").Replace(section), ".Ed\n")
 	if len(parts) != 9 {
 		t.Fatalf("the DRBD guide has %d code blocks; want 4", len(parts)/2)
 	}
