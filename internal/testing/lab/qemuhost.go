@@ -76,11 +76,22 @@ func addSharedLUN(ctx context.Context) error {
 	return tgtadm(ctx, "new", "logicalunit", "--lun", fmt.Sprint(sharedLUN), "-b", file)
 }
 
+func (h *Host) localDisk() string { return filepath.Join(h.dir, "local-disk") }
+
+// FitLocalDisk gives a QEMU host that is off a blank disk of its own, in the place of SharedDisk.
+func (h *Host) FitLocalDisk() error {
+	return errors.Join(os.WriteFile(h.localDisk(), nil, 0o600), os.Truncate(h.localDisk(), sharedDiskSize))
+}
+
 // startQEMU boots the host. Its root is the overlay of a namespace host, exported over 9p.
 func (h *Host) startQEMU(ctx context.Context) error {
 	h.unplug()
 	root := filepath.Join(h.dir, "root")
 	const export = "local,security_model=passthrough,multidevs=remap,mount_tag="
+	disk, model := fmt.Sprintf("iscsi://%s/%s/%d", storageAddress, targetName, sharedLUN), "scsi-block"
+	if _, err := os.Stat(h.localDisk()); err == nil {
+		disk, model = h.localDisk(), "scsi-hd,serial="+h.Name
+	}
 	args := []string{
 		"-name", h.Name, "-nodefaults", "-machine", "pc", "-m", "1024", "-display", "none", "-device", "virtio-rng-pci",
 		"-accel", "tcg,tb-size=512", "-cpu", "Nehalem", "-device", "i6300esb",
@@ -88,8 +99,8 @@ func (h *Host) startQEMU(ctx context.Context) error {
 		"-virtfs", export + "root,path=" + root, "-virtfs", export + "log,path=" + h.Logs(),
 		"-virtfs", export + "capabilities,path=" + qemuCapabilities, "-rtc", h.lab.clock.rtc(),
 		"-iscsi", "initiator-name=iqn.2010-02.com.example:" + h.Name,
-		"-drive", fmt.Sprintf("if=none,id=shared,format=raw,werror=report,file=iscsi://%s/%s/%d", storageAddress, targetName, sharedLUN),
-		"-device", "virtio-scsi-pci", "-device", "scsi-block,drive=shared", "-serial", "stdio",
+		"-drive", "if=none,id=shared,format=raw,werror=report,file=" + disk,
+		"-device", "virtio-scsi-pci", "-device", model + ",drive=shared", "-serial", "stdio",
 	}
 	var cables strings.Builder
 	for i, l := range links {

@@ -24,7 +24,7 @@ type sanRig struct {
 
 func newSANRig(t *testing.T, n int) *sanRig { return newSlowedSANRig(t, n, 3) }
 
-func newSlowedSANRig(t *testing.T, n, slowdown int) *sanRig {
+func newSlowedSANRig(t testing.TB, n, slowdown int) *sanRig {
 	l, err := NewQEMU(t.Context(), n, "../../..", slowdown)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func (r *sanRig) boot(t *testing.T, hosts ...*Host) {
 	}
 }
 
-func (*sanRig) check(t *testing.T, err error) {
+func (*sanRig) check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +86,7 @@ func (*sanRig) log(h *Host, name string) string {
 	return string(text)
 }
 
-func (*sanRig) until(t *testing.T, what string, holds func() bool) {
+func (*sanRig) until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	eventually(t, emulatedLimit, what, func() string {
 		if holds() {
@@ -97,7 +97,7 @@ func (*sanRig) until(t *testing.T, what string, holds func() bool) {
 }
 
 // sh runs a script that stops at its first failure. "fails TEXT COMMAND..." expects an error.
-func (r *sanRig) sh(t *testing.T, h *Host, script string) string {
+func (r *sanRig) sh(t testing.TB, h *Host, script string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), emulatedLimit)
 	defer cancel()
@@ -110,7 +110,7 @@ func (r *sanRig) sh(t *testing.T, h *Host, script string) string {
 	return out.Stdout
 }
 
-func (r *sanRig) await(t *testing.T, h *Host, condition string) {
+func (r *sanRig) await(t testing.TB, h *Host, condition string) {
 	t.Helper()
 	r.sh(t, h, "set +x; until "+condition+"; do sleep 1; done")
 }

@@ -74,7 +74,7 @@ func testEntry(f goFunc) entry {
 		setup: append([]string{"make -s deps-long", "make -s packages"}, platformSetup(f.name)...),
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
-		heavy:  strings.HasPrefix(f.name, "TestStorage"),
+		heavy:  strings.HasPrefix(f.name, "TestStorage") || strings.HasPrefix(f.name, "TestMirror"),
 		alone:  f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
 		random: slices.Contains(soakTests, f),
 		skip:   "--- SKIP: " + f.name + " ",

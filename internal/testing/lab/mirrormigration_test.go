@@ -1,0 +1,76 @@
+package lab
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// heldStatus stands in for drbdsetup. It holds the last check of a migration, for which the guest is paused.
+const heldStatus = `#!/bin/busybox sh
+while [ -e /var/log/hold ] && grep -q perform3_done /run/libvirt/qemu/web.xml; do touch /var/log/held; sleep 0.1; done
+exec /usr/sbin/drbdsetup "$@"
+`
+
+// The moments at which a fault strikes the migration of web to host2.
+const (
+	inTransfer     = "in the transfer"
+	beforeHandover = "before the handover"
+	afterHandover  = "after the handover"
+)
+
+func migrationFaults() (events []mirrorEvent) {
+	for _, fault := range []mirrorEvent{
+		{name: "link fails", play: func(r *mirrorRig, t *testing.T) { r.link(t, false) }},
+		{name: "source cmand is killed", play: func(r *mirrorRig, t *testing.T) { r.sh(t, r.host1, killDaemon) }},
+		{name: "target cmand is killed", play: func(r *mirrorRig, t *testing.T) { r.sh(t, r.host2, killDaemon) }},
+		{name: "source loses power", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host1) }, restarts: "web", victim: 1},
+		{name: "target loses power", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host2) }, restarts: "db", victim: 2},
+	} {
+		for _, moment := range []string{inTransfer, beforeHandover, afterHandover} {
+			if moment == beforeHandover && fault.name != "link fails" {
+				continue // for DRBD, that is the same as in the transfer
+			}
+			e := fault
+			if e.name += " " + moment; moment == afterHandover && fault.victim == 2 {
+				e.restarts += " web" // I33
+			}
+			e.play = func(r *mirrorRig, t *testing.T) { r.strikeMigration(t, moment, fault) }
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+func (r *mirrorRig) strikeMigration(t *testing.T, moment string, fault mirrorEvent) {
+	const signalTarget = "kill -%s $(cat /run/libvirt/qemu/web.pid)"
+	release := func() { r.check(t, os.RemoveAll(filepath.Join(r.host1.Logs(), "hold"))) }
+	prepare := "virsh migrate-setspeed web 1"
+	if moment != inTransfer {
+		prepare = "virsh migrate-setspeed web 1000; rm -f /var/log/held; touch /var/log/hold; echo '" + heldStatus + "' >/tmp/held; install /tmp/held /usr/local/sbin/drbdsetup; sync"
+	}
+	r.sh(t, r.host1, prepare+"; set +ex; (clusvcadm -M vm:web -m "+r.host2.FQDN()+"; touch /var/log/ended) >/var/log/migration 2>&1 &")
+	if moment == inTransfer {
+		r.sh(t, r.host1, "until grep -q perform3 /run/libvirt/qemu/web.xml; do sleep 0.2; done; sleep 1; grep Primary/Primary /proc/drbd")
+	} else {
+		r.awaitSignal(t, r.host1, "held")
+	}
+	if moment == afterHandover { // the finish call then waits for the target's QEMU
+		r.sh(t, r.host2, fmt.Sprintf(signalTarget, "STOP"))
+		release()
+		r.await(t, r.host1, "grep -r sent /run/cluster/migrations")
+	}
+	fault.play(r, t)
+	if release(); moment == afterHandover && fault.victim != 2 {
+		r.sh(t, r.host2, fmt.Sprintf(signalTarget, "CONT"))
+	}
+	if fault.victim != 1 {
+		r.awaitSignal(t, r.host1, "ended")
+	}
+	owner := r.writes(t, "web").host
+	t.Logf("web continues on %s: %s", owner.Name, r.log(r.host1, "migration"))
+	if r.writes(t, "db"); fault.victim == 0 {
+		r.await(t, r.other(owner), "drbdadm role web | grep ^Secondary")
+	}
+}

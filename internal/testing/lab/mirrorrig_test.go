@@ -1,0 +1,184 @@
+package lab
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// mirrorRig is a pair of emulated hosts that have a local disk each, and no shared one.
+type mirrorRig struct {
+	*sanRig
+	pair []*Host
+}
+
+// mirrorBoot waits while /var/log/stay-off exists, because the fence agent switches a dead host on again.
+const mirrorBoot = `while [ -e /var/log/stay-off ]; do sleep 1; done
+export NOTIFY_SOCKET=/run/notify
+dmesg -w >>/var/log/kernel &
+[ ! -e /etc/modules-load.d/softdog.conf ] || modprobe softdog
+vgchange -ay
+/etc/rc.boot libvirtd
+[ ! -e ` + enabledFile + ` ] || /etc/rc.boot cmand
+touch /run/booted
+`
+
+// mirrorSystemctl is the part of systemctl that tells cmand about a shutdown.
+const mirrorSystemctl = `#!/bin/sh
+case $1 in
+is-system-running) cat /run/stopping || echo running ;;
+mask | list-jobs) ;;
+*) NOTIFY_SOCKET=/run/notify exec /usr/sbin/lab-systemctl "$@" ;;
+esac
+`
+
+const mirrorReboot = "#!/bin/sh\nsetsid sh -c 'echo stopping >/run/stopping; systemctl stop cmand; sync; touch /var/log/halted' </dev/null >/dev/null 2>&1 &\n"
+
+// newMirrorRig boots plain hosts. A third one runs only sshd.
+func newMirrorRig(t testing.TB, hosts int) *mirrorRig {
+	r := &mirrorRig{sanRig: newSlowedSANRig(t, hosts, 2)}
+	r.pair = r.Hosts[:2]
+	for _, h := range r.pair {
+		r.check(t, errors.Join(h.FitLocalDisk(), os.Remove(h.Path(confFile)), os.Remove(h.Path("/etc/cluster/authkey"))))
+		for path, text := range map[string]string{
+			"/etc/rc.local": mirrorBoot, "/usr/sbin/systemctl": mirrorSystemctl, "/usr/sbin/lab-systemctl": systemctlScript, "/usr/sbin/reboot": mirrorReboot,
+			"/srv/guest.img": counterImage, "/srv/ballast": strings.Repeat("ballast.", 6<<17),
+		} {
+			r.check(t, h.WriteFile(path, text, 0o755))
+		}
+		r.check(t, h.WriteFile("/root/password", PowerPassword+"\n", 0o600))
+	}
+	r.check(t, r.PowerOn(t.Context()))
+	r.switchOn(t, r.pair...)
+	return r
+}
+
+// restToken changes no timeout. It saves CPU time, as in QEMUClusterConf.
+const restToken = "ccs --change totem seqno_unchanged_const=1"
+
+// setUp creates the cluster with the file of ccs --setup.
+func (r *mirrorRig) setUp(t testing.TB) {
+	r.both(t, "vgcreate vms "+SharedDisk)
+	r.sh(t, r.host1, fmt.Sprintf("ccs --setup pair --second-link --bmc-user %s --password-file /root/password %s=%s %s=%s",
+		PowerUser, r.host1.FQDN(), r.host1.PowerAddress(), r.host2.FQDN(), r.host2.PowerAddress()))
+	r.sh(t, r.host1, restToken)
+}
+
+// addMirror returns the path of a new mirror.
+func (r *mirrorRig) addMirror(t testing.TB, name string) string {
+	r.both(t, "lvcreate -L 16M vms -n "+name)
+	words := strings.Fields(r.sh(t, r.host1, "ccs --addmirror "+name+" /dev/vms/"+name))
+	return words[len(words)-1]
+}
+
+// addGuest installs the counter on a mirror of the same name, and has the cluster start it.
+func (r *mirrorRig) addGuest(t testing.TB, h *Host, name, path string, ballast bool) {
+	r.sh(t, h, fmt.Sprintf(`drbdadm primary %s; dd if=/srv/guest.img of=%s bs=1M oflag=direct; drbdadm secondary %[1]s
+		echo '%[3]s' >/tmp/guest.xml; virsh define /tmp/guest.xml; ccs --addvm %[1]s autostart=0 --activate; clusvcadm -e vm:%[1]s -m %[4]s`,
+		name, path, counterXML(name, path, ballast), h.FQDN()))
+	r.writes(t, name)
+	r.both(t, "sync")
+}
+
+func (r *mirrorRig) both(t testing.TB, script string) {
+	t.Helper()
+	for _, h := range r.pair {
+		r.sh(t, h, script)
+	}
+}
+
+func (r *mirrorRig) other(h *Host) *Host { return r.pair[2-h.number] }
+
+// switchOff cuts the power of hosts at one instant. They run nothing until switchOn.
+func (r *mirrorRig) switchOff(t testing.TB, hosts ...*Host) {
+	for _, h := range hosts {
+		r.hang(t, h)
+	}
+	for _, h := range hosts {
+		r.check(t, h.PowerOff())
+	}
+}
+
+func (r *mirrorRig) hang(t testing.TB, h *Host) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r.check(t, errors.Join(h.init.Process.Signal(syscall.SIGSTOP), os.WriteFile(filepath.Join(h.Logs(), "stay-off"), nil, 0o644)))
+	_ = exec.Command("ssh", "-F", sshConfigFile, "-O", "exit", h.Name).Run() // there may be no connection
+}
+
+func (r *mirrorRig) switchOn(t testing.TB, hosts ...*Host) {
+	t.Helper()
+	for _, h := range hosts {
+		r.check(t, os.RemoveAll(filepath.Join(h.Logs(), "stay-off")))
+		if !h.On() {
+			r.check(t, h.PowerOn(t.Context()))
+		}
+	}
+	for _, h := range hosts {
+		r.check(t, h.AwaitSSH(t.Context()))
+		r.await(t, h, "test -e /run/booted")
+	}
+}
+
+// awaitSignal waits until a script has created a file in a host's /var/log, and removes it.
+func (r *mirrorRig) awaitSignal(t testing.TB, h *Host, file string) {
+	t.Helper()
+	r.until(t, h.Name+" creates "+file, func() bool { return os.Remove(filepath.Join(h.Logs(), file)) == nil })
+}
+
+// link connects or cuts the direct cable, which is also the second cluster link.
+func (r *mirrorRig) link(t testing.TB, up bool) {
+	if up {
+		r.check(t, r.host2.Mend(t.Context(), Cluster))
+	} else {
+		r.check(t, r.host2.Cut(t.Context(), Cluster))
+	}
+}
+
+func (r *mirrorRig) sleep(d time.Duration) { time.Sleep(d * time.Duration(r.clock.slowdown)) }
+
+func (r *mirrorRig) awaitAlarm(t testing.TB, h *Host, pattern string) {
+	t.Helper()
+	t.Log(r.sh(t, h, `set +x; until clustat --check | grep "`+pattern+`"; do sleep 2; done`))
+}
+
+// awaitOrder waits until the cluster reports no problem, and each guest's host is its only Primary.
+func (r *mirrorRig) awaitOrder(t testing.TB, vms ...string) {
+	t.Helper()
+	for _, vm := range vms {
+		h := r.writes(t, vm).host
+		r.await(t, h, "drbdadm role "+vm+" | grep Primary/Secondary && drbdadm dstate "+vm+" | grep UpToDate/UpToDate")
+	}
+	for _, h := range r.pair {
+		r.await(t, h, "! drbdsetup show all | grep allow-two-primaries")
+	}
+	r.await(t, r.host1, "clustat --check >/var/log/check")
+}
+
+func (r *mirrorRig) migrate(t testing.TB, vm string, to *Host) {
+	t.Helper()
+	r.sh(t, r.host1, "clusvcadm -M vm:"+vm+" -m "+to.FQDN())
+}
+
+var suspension = regexp.MustCompile(`\[ *([\d.]+)\] drbd (\S+): .*susp\( (\d) ->`)
+
+// suspensions returns how long DRBD has held I/O after noticing each loss of its peer, on the host's clock.
+func suspensions(kernelLog string) (seconds []float64) {
+	began := map[string]float64{}
+	for _, found := range suspension.FindAllStringSubmatch(kernelLog, -1) {
+		if at, _ := strconv.ParseFloat(found[1], 64); found[3] == "0" {
+			began[found[2]] = at
+		} else {
+			seconds = append(seconds, at-began[found[2]])
+		}
+	}
+	return seconds
+}
