@@ -58,7 +58,8 @@ func mail(_ context.Context, h *host, out *notes) error {
 }
 
 // missingScripts names the nodes that have no alert script although another has one, and those that lack a script for
-// messages. A script for events may be on one node by design, because each copy reports the whole cluster.
+// messages. A script for events may be on one node by design, because each copy reports the whole cluster. Its absence is
+// therefore only advice.
 func missingScripts(all []cluster.Examination) (found []cluster.Finding) {
 	for _, e := range all {
 		if e.Facts[mailCheck] == nil {
@@ -66,17 +67,23 @@ func missingScripts(all []cluster.Examination) (found []cluster.Finding) {
 		}
 		own := e.Facts[scriptsFact]
 		source := map[string]string{} // a node that has the script, by the script's name
+		forMessages := map[string]bool{}
 		for _, other := range slices.Backward(all) {
 			for name, kind := range other.Facts[scriptsFact] {
 				if needed := len(own) == 0 || kind == takesMessages; needed && own[name] == "" {
 					source[name] = other.Node
+					forMessages[name] = forMessages[name] || kind == takesMessages
 				}
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(source)) {
 			path := filepath.Join(alert.Dir, name)
 			copyScript := fmt.Sprintf("mkdir -p %s; scp -p %s %s", cluster.ShellWord(filepath.Dir(path)), cluster.ShellWord(source[name]+":"+path), cluster.ShellWord(path))
-			found = append(found, cluster.Finding{Severity: cluster.FoundWarning, Node: e.Node, Check: mailCheck,
+			severity := cluster.FoundAdvice
+			if forMessages[name] {
+				severity = cluster.FoundWarning
+			}
+			found = append(found, cluster.Finding{Severity: severity, Node: e.Node, Check: mailCheck,
 				Text:    fmt.Sprintf("this node cannot deliver alerts through %s: %s has that script, but here it is missing or not executable", path, source[name]),
 				Command: copyScript + "; " + startNotifier + "; cmannotifyd --test"})
 		}

@@ -68,7 +68,7 @@ func TestMembersThatCannotDeliver(t *testing.T) {
 		"a node with the last release":    {mails, mailHost{release08: true}, ""},
 		"a failed script was removed":     {mails, mailHost{scripts: "mail", failed: "chat"}, ""},
 		"a replaced host":                 {mails, without, "warning mail through /etc/cluster/alert.d/mail: n1 has that script"},
-		"the only script is for an event": {mailHost{scripts: "fencing/log"}, without, "warning mail alert.d/fencing/log"},
+		"the only script is for an event": {mailHost{scripts: "fencing/log"}, without, "advice mail alert.d/fencing/log"},
 		"only a webhook":                  {mails, mailHost{scripts: "webhook"}, "warning mail through /etc/cluster/alert.d/mail"},
 		"stopped":                         {mails, mailHost{scripts: "mail", stopped: true}, "warning mail cmannotifyd is not running"},
 		"disabled":                        {mails, mailHost{scripts: "mail", disabled: true}, "warning mail does not start at boot"},

@@ -115,6 +115,9 @@ func (n *notes) problem(p readiness.Problem, services []string) {
 	if p.Need.Kind == cluster.NeedMedium {
 		effect.severity, effect.text = cluster.FoundWarning, " would start on this node with an empty drive"
 	}
+	if p.Advisory() {
+		effect.severity = cluster.FoundAdvice
+	}
 	if more := len(services) - maxNamed; more > 0 {
 		subject += " and " + cluster.Plural(more, "other VM")
 	}

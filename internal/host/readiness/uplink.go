@@ -59,7 +59,10 @@ func (c *vmCheck) plugged(ctx context.Context, live *domxml.Domain) {
 	}
 }
 
-// hotplugged warns about the network cards of a running VM that its definition lacks.
+// Advisory reports whether a problem can be what the administrator intends.
+func (p Problem) Advisory() bool { return p.Cause == causeHotpluggedCard.kind }
+
+// hotplugged reports the network cards of a running VM that its definition lacks.
 func (c *vmCheck) hotplugged(live *domxml.Domain) {
 	var extra []string
 	for _, n := range live.Interfaces {
