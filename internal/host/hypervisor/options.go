@@ -42,6 +42,7 @@ var migrateNumbers = map[string]func(p *libvirt.DomainMigrateParameters, n uint6
 	},
 	"--comp-xbzrle-cache": func(p *libvirt.DomainMigrateParameters, n uint64) {
 		p.CompressionXBZRLECacheSet, p.CompressionXBZRLECache = true, n
+		p.CompressionSet, p.Compression = true, "xbzrle" // libvirt tunes only a method that is named
 	},
 }
 
@@ -77,6 +78,9 @@ func migration(vm *conf.VM, persistent bool) (libvirt.DomainMigrateFlags, *libvi
 		default:
 			return 0, nil, fmt.Errorf("migrate_options: %s is not supported", o.Name)
 		}
+	}
+	if params.CompressionSet {
+		flags |= libvirt.MIGRATE_COMPRESSED
 	}
 	return flags, params, nil
 }
