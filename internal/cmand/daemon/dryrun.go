@@ -51,7 +51,7 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 	p.conf = m.Conf()
 	for _, a := range actions {
 		if a.Verb == cluster.Enable {
-			m.Step(rgmanager.DevicesReplaced{Service: a.Service, Devices: h.replacements(ctx, a.Service)})
+			m.Step(h.replacements(ctx, a.Service))
 		}
 	}
 	try := m.TryInTurn(p.refuse)

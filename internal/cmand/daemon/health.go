@@ -32,7 +32,7 @@ type healthChecks struct {
 	// keeper is Executor.keeper.
 	keeper func(*conf.Config) vmrecord.Keeper
 	// replacements is Daemon.replacements.
-	replacements func(ctx context.Context, service string) []rgmanager.Replacement
+	replacements func(ctx context.Context, service string) rgmanager.DevicesReplaced
 	// doubtRoutes schedules a test of the migration paths.
 	doubtRoutes func()
 	// awaitsHook holds true for each VM that lacked a disk at the last check of its migration's target, which a

@@ -20,9 +20,11 @@ import (
 	"fangnetz/internal/sys/blockdev"
 )
 
-// An administrator can replace the volume of a stopped service under its name. An explicit enable then accepts the new
-// device if all nodes of the service see it under that name, no member has the old one, and nothing else uses it.
-// A disabled <service> also accepts a copy beside the old device; for a VM, cmand record restore does that.
+// An administrator can replace or shrink the volume of a stopped service under its name. An explicit enable then accepts
+// the device on which the online nodes of the service agree. A node that is away is compared when it returns.
+//
+// No member may have a replaced device, and nothing else may use the new one. While all its nodes are online, a disabled
+// <service> also accepts a copy beside the old device; for a VM, cmand record restore does that.
 // Otherwise the start refuses the device, as every failover and migration does.
 
 // replacementQuestion asks a member about the devices of a service. For a device without New, the member answers with
@@ -32,46 +34,90 @@ type replacementQuestion struct {
 	Service string
 	Devices []rgmanager.Replacement
 	Copied  bool `json:",omitempty"` // the old devices may still exist
+	// Sizes asks for the sizes of devices, by path. With Rescan, the member first rescans them.
+	Sizes  map[string]sizedDevice `json:",omitempty"`
+	Rescan bool                   `json:",omitempty"`
 }
 
-// replacements returns the new devices that an enable of a service would accept.
-func (d *Daemon) replacements(ctx context.Context, service string) []rgmanager.Replacement {
+// restingService is what the cluster knows about a service that runs nowhere.
+type restingService struct {
+	name          string
+	conf          *conf.Config
+	members       cluster.NodeIDs
+	online        []cluster.NodeID // the members that may run it; this node is first if it is one of them
+	nodeAway      bool             // a node that may run it is no member
+	acceptsCopies bool
+	identities    map[string]string      // by path
+	sizes         map[string]sizedDevice // by path
+}
+
+// resting reports false unless the service runs nowhere, and a member may run it.
+func (d *Daemon) resting(ctx context.Context, service string) (restingService, bool) {
 	var svc *conf.Service
-	var c *conf.Config
-	var members cluster.NodeIDs
-	known, q := map[string]string{}, replacementQuestion{Service: service}
+	s := restingService{name: service, sizes: map[string]sizedDevice{}}
 	d.query(ctx, func() {
 		if m := d.core.Manager(); m != nil && m.Quorate && m.AtRest(service) {
-			c, members = d.conf(), d.core.View().Members
-			svc = c.Service(service)
-			maps.Copy(known, m.ServiceDevices(service))
-			q.Copied = m.AcceptsCopies(service)
+			s.conf, s.members = d.conf(), d.core.View().Members
+			svc = s.conf.Service(service)
+			s.identities, s.acceptsCopies = m.ServiceDevices(service), m.AcceptsCopies(service)
+			for path, size := range m.ServiceSizes(service) {
+				s.sizes[path] = sizedDevice{blockdev.ID(s.identities[path]), size}
+			}
 		}
 	})
 	if svc == nil {
-		return nil
+		return s, false
 	}
 	if svc.VM != nil {
-		known = d.executor.keeper(c).StorageOnly(*svc).Storage.Devices()
+		recorded := d.executor.keeper(s.conf).StorageOnly(*svc).Storage
+		s.identities = recorded.Devices()
+		for image, place := range recorded {
+			if place.Size != 0 {
+				s.sizes[image] = sizedDevice{place.Device, place.Size}
+			}
+		}
 	}
-	nodes := c.AllowedNodes(svc.Domain)
-	if len(known) == 0 || len(nodes) == 0 || slices.ContainsFunc(nodes, func(id cluster.NodeID) bool { return !members.Has(id) }) {
+	for _, id := range s.conf.AllowedNodes(svc.Domain) {
+		switch {
+		case !s.members.Has(id):
+			s.nodeAway = true
+		case id == d.self:
+			s.online = slices.Insert(s.online, 0, id)
+		default:
+			s.online = append(s.online, id)
+		}
+	}
+	return s, len(s.online) > 0
+}
+
+// replacements returns the new devices and sizes that an enable of a service would accept.
+func (d *Daemon) replacements(ctx context.Context, service string) rgmanager.DevicesReplaced {
+	found := rgmanager.DevicesReplaced{Service: service}
+	if s, ok := d.resting(ctx, service); ok {
+		found.Devices = d.newDevices(ctx, s)
+		for _, r := range found.Devices {
+			delete(s.sizes, r.Path)
+		}
+		found.Shrunk = d.shrunkDevices(ctx, s)
+	}
+	return found
+}
+
+func (d *Daemon) newDevices(ctx context.Context, s restingService) []rgmanager.Replacement {
+	if len(s.identities) == 0 {
 		return nil
 	}
-	for _, path := range slices.Sorted(maps.Keys(known)) {
-		q.Devices = append(q.Devices, rgmanager.Replacement{Path: path, Old: known[path]})
+	q := replacementQuestion{Service: s.name, Copied: s.acceptsCopies && !s.nodeAway}
+	for _, path := range slices.Sorted(maps.Keys(s.identities)) {
+		q.Devices = append(q.Devices, rgmanager.Replacement{Path: path, Old: s.identities[path]})
 	}
-	first := nodes[0]
-	if slices.Contains(nodes, d.self) {
-		first = d.self
-	}
-	q.Devices = slices.DeleteFunc(d.askReplacement(ctx, first, q).Devices, func(r rgmanager.Replacement) bool { return !cluster.DifferentDevices(r.Old, r.New) })
+	q.Devices = slices.DeleteFunc(d.askReplacement(ctx, s.online[0], q).Devices, func(r rgmanager.Replacement) bool { return !cluster.DifferentDevices(r.Old, r.New) })
 	if len(q.Devices) == 0 {
 		return nil
 	}
-	for _, id := range members { // one at a time, like diskMoves.askTarget
+	for _, id := range s.members { // one at a time, like diskMoves.askTarget
 		if a := d.askReplacement(ctx, id, q); a.Problem != "" {
-			d.log.Warn("the new device is not accepted", "service", service, "node", c.NodeName(id), "reason", a.Problem)
+			d.log.Warn("the new device is not accepted", "service", s.name, "node", s.conf.NodeName(id), "reason", a.Problem)
 			return nil
 		}
 	}
@@ -102,6 +148,7 @@ func (d *Daemon) answerReplacement(ctx context.Context, q replacementQuestion) {
 			}
 			a.Devices = append(a.Devices, rgmanager.Replacement{Path: r.Path, Old: r.Old, New: found})
 		}
+		a.Sizes = d.seeSizes(ctx, svc, q)
 		return a, nil
 	})
 }
@@ -138,7 +185,7 @@ func (d *Daemon) objectToReplacement(ctx context.Context, c *conf.Config, svc co
 // acceptReplacements precedes an explicit enable. If it fails, the start refuses the new device, and names the remedy.
 func (d *Daemon) acceptReplacements(ctx context.Context, service string) {
 	replaced := d.replacements(ctx, service)
-	if len(replaced) == 0 {
+	if len(replaced.Devices)+len(replaced.Shrunk) == 0 {
 		return
 	}
 	var err error
@@ -148,7 +195,8 @@ func (d *Daemon) acceptReplacements(ctx context.Context, service string) {
 	if err == nil {
 		by := server.Caller(ctx)
 		_, err = d.request(ctx, func(id string) rgmanager.Event {
-			return rgmanager.DevicesReplaced{ID: id, From: d.self, By: d.userAtNode(by), Service: service, Devices: replaced}
+			replaced.ID, replaced.From, replaced.By = id, d.self, d.userAtNode(by)
+			return replaced
 		})
 	}
 	if err != nil {
@@ -156,10 +204,10 @@ func (d *Daemon) acceptReplacements(ctx context.Context, service string) {
 	}
 }
 
-// recordReplacements puts the new devices into the newest record of a VM, and waits until all members have that.
-func (d *Daemon) recordReplacements(ctx context.Context, service string, replaced []rgmanager.Replacement) error {
-	forget := vmrecord.Forget{Replaced: map[string]blockdev.ID{}}
-	for _, r := range replaced {
+// recordReplacements puts the new devices and sizes into the newest record of a VM, and waits until all members have that.
+func (d *Daemon) recordReplacements(ctx context.Context, service string, replaced rgmanager.DevicesReplaced) error {
+	forget := vmrecord.Forget{Replaced: map[string]blockdev.ID{}, Shrunk: replaced.Shrunk}
+	for _, r := range replaced.Devices {
 		forget.Replaced[r.Path] = blockdev.ID(r.New)
 	}
 	sync := func() (wire.Answer, error) { return d.SyncRecord(ctx, service) }

@@ -73,6 +73,7 @@ type answer struct {
 	Move      *wire.DiskMoveAnswer    `json:",omitempty"` // answers unreplicated.MoveDisk
 	Devices   []rgmanager.Replacement `json:",omitempty"` // answers unreplicated.Replacement
 	Mirror    *mirror.Reply           `json:",omitempty"` // answers unreplicated.Mirror
+	Sizes     map[string]seenSize     `json:",omitempty"` // answers unreplicated.Replacement
 	HasData   bool                    `json:",omitempty"` // qualifies Problem: nothing uses the target of a disk move, but it has data
 	Problem   string                  `json:",omitempty"` // why the request failed
 

@@ -29,7 +29,8 @@ var (
 	whyLeftFrozen     = reason.Define("left-frozen", "the service is frozen and was left running")
 	whyReleasedVM     = reason.Define("released-vm", "the VM was released")
 	whyDiskLent       = reason.Define("disk-lent", "another domain uses a disk of the disabled VM")
-	whyNewDevice      = reason.Define("new-device", "{0} is a new device ({1}) on all nodes; it replaces {2}")
+	whyNewDevice      = reason.Define("new-device", "{0} is a new device ({1}) on all online nodes; it replaces {2}")
+	whyShrunkDevice   = reason.Define("shrunk-device", "{0} has shrunk to {1} bytes on all online nodes")
 	whyNotReadyInTime = reason.Define("not-ready-in-time", "not ready within its ready_timeout of {0} s")
 	whyNoLongerDelays = reason.Define("no-longer-delays", "{0}; it no longer delays {1}")
 

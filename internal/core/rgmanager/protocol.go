@@ -15,6 +15,7 @@ const (
 	featureDiscrepancies = 17 // the owner reports where libvirt or a path is wrong about a guest, and a stale one is restarted
 	featureDamage        = 17 // the members report past events that may have harmed the data of a VM
 	featureMirrors       = 17 // the members report their DRBD replicas, and a rolling reboot waits for a resynchronization
+	featureShrunkDevices = 17 // an explicit enable accepts a smaller size on which the online nodes agree
 	featureOpenStarts    = 17 // a request does not succeed by a start that libvirtd is still working on
 	featureHungStarts    = 17 // fault_fencing does not wait for a start on hung storage
 	featureSelfFenced    = 17 // a watchdog rules out no VM that was added in its node's absence, also after a restart of cmand

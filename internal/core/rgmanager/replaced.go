@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Replacement is a name that has led to the device Old, and now leads to New on all nodes of a service.
+// Replacement is a name that has led to the device Old, and now leads to New on the online nodes of a service.
 type Replacement struct{ Path, Old, New string }
 
 // DevicesReplaced precedes an explicit enable, once the members have confirmed the new devices, and that nothing
@@ -21,12 +21,14 @@ type DevicesReplaced struct {
 	By      string
 	Service string
 	Devices []Replacement
+	// Shrunk has the new sizes of devices that have kept their identity, by path.
+	Shrunk map[string]int64 `json:",omitempty" since:"17"`
 }
 
 func (DevicesReplaced) kind() string { return "devices replaced" }
 
 func (e DevicesReplaced) String() string {
-	return fmt.Sprintf("%s of %s replaced", cluster.Plural(len(e.Devices), "device"), e.Service)
+	return fmt.Sprintf("%s of %s replaced", cluster.Plural(len(e.Devices)+len(e.Shrunk), "device"), e.Service)
 }
 
 // AtRest reports whether a service runs nowhere, and no job is about to change that.
@@ -52,6 +54,9 @@ func (m *Manager) devicesReplaced(ev DevicesReplaced) {
 	s := m.Services[ev.Service]
 	if s == nil {
 		return
+	}
+	if m.protocol >= featureShrunkDevices {
+		m.acceptShrunk(s, ev)
 	}
 	for _, d := range ev.Devices {
 		switch {

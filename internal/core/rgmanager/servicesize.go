@@ -2,12 +2,16 @@ package rgmanager
 
 import (
 	"cmp"
+	"maps"
+	"slices"
+	"strconv"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
 // A <service> needs its devices at the size that they have on the node that runs it, or ran it last. A volume that is
-// shrunk while the service is stopped therefore needs no command.
+// shrunk while the service is stopped therefore needs no command. An explicit enable does not wait for that node's report.
 
 // learnSizes takes the sizes from the report of that node. An inactive volume keeps its size.
 func (m *Manager) learnSizes(s *service, id cluster.NodeID) {
@@ -28,6 +32,26 @@ func (m *Manager) learnSizes(s *service, id cluster.NodeID) {
 		known = nil // as after decoding
 	}
 	s.Trials.Sizes = known
+}
+
+// ServiceSizes returns the sizes that a <service> needs, by path. The caller must not modify them.
+func (m *Manager) ServiceSizes(name string) map[string]int64 { return m.Services[name].Trials.Sizes }
+
+// acceptShrunk lowers the needed sizes. The record of a VM already has them.
+func (m *Manager) acceptShrunk(s *service, ev DevicesReplaced) {
+	for _, path := range slices.Sorted(maps.Keys(ev.Shrunk)) {
+		size := ev.Shrunk[path]
+		switch {
+		case !s.isTree():
+			m.dropProblems(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: path})
+		case size < s.Trials.Sizes[path]:
+			s.Trials.Sizes = maps.Clone(s.Trials.Sizes)
+			s.Trials.Sizes[path] = size
+		default:
+			continue // a report or another request has been faster
+		}
+		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryReplaceDisk, By: ev.By, From: ev.From}, reason.New(whyShrunkDevice, path, strconv.FormatInt(size, 10)))
+	}
 }
 
 // smallerDevice returns why a node with the given report would mount only a part of a device, or "".

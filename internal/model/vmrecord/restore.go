@@ -1,6 +1,7 @@
 package vmrecord
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,6 +19,8 @@ type Forget struct {
 	Storage bool // the kind of storage that holds each image, and its device's identity
 	// Replaced has the identities that take the place of recorded ones, by image.
 	Replaced map[string]blockdev.ID
+	// Shrunk has the sizes that take the place of recorded ones, by image.
+	Shrunk map[string]int64
 }
 
 // Restore reads the stored copy `id` of a VM's record, and returns it encoded, to be proposed as the newest
@@ -35,8 +38,9 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 	for image, place := range c.Storage {
 		if id := forget.Replaced[image]; id != "" {
 			place.Device, place.Size = id, 0
-			c.Storage[image] = place
 		}
+		place.Size = cmp.Or(forget.Shrunk[image], place.Size)
+		c.Storage[image] = place
 	}
 	if c.Disks, c.File = nil, (FileState{}); !forget.Disks {
 		c.Disks, c.File = newest.Disks, newest.File

@@ -82,14 +82,15 @@ func (p ImageStorage) placeOnly() ImageStorage {
 }
 
 // following returns the recorded storage with the size and the share that the holder has found. A stopped VM thus follows
-// a cold move to another share, but never a return to an older copy. It follows a shrink only if the holder has seen the
-// full size before, because an edit can make a node the holder that has missed the growth.
-func (p ImageStorage) following(found ImageStorage, running, sawFullSize bool) ImageStorage {
+// a cold move to another share, but never a return to an older copy. It follows no shrink, because an edit can make a
+// node the holder that has missed the growth. An explicit enable accepts a shrink (Forget.Shrunk).
+func (p ImageStorage) following(found ImageStorage, running bool) ImageStorage {
 	otherDisk := found.NotOpen || p.Device.Differs(found.Device) || p.Share.isAhead(found.Share)
 	if found.Kind != SharedStorage || otherDisk {
 		return p
 	}
-	if found.Size != 0 && (running || sawFullSize) {
+	grown := 0 < p.Size && p.Size < found.Size
+	if found.Size != 0 && running || grown {
 		p.Size = found.Size
 	}
 	p.Share = p.Share.following(found.Share, running)
@@ -121,12 +122,6 @@ func (l Local) awaitsWrites() bool {
 	return l.Running && slices.ContainsFunc(l.Disks, func(d Disk) bool { return l.Storage[d.Source].Share.Early })
 }
 
-// sizeSeen says that this node has seen a device at a size.
-type sizeSeen struct {
-	image string
-	size  int64
-}
-
 // lookTime limits Keeper.followDisks. Storage that hangs must not delay a record or a search.
 const lookTime = time.Second
 
@@ -139,11 +134,7 @@ func (k Keeper) followDisks(ctx context.Context, svc conf.Service, disks []Disk,
 	for _, d := range disks {
 		if recorded := storage[d.Source]; recorded.Kind == SharedStorage {
 			seen[d.Source], _ = k.Host.Locate(ctx, svc, d.Source) // after an error, nothing changes
-			if size := seen[d.Source].Size; size != 0 {
-				k.Store.sizes.Store(sizeSeen{d.Source, size}, true)
-			}
-			_, sawFullSize := k.Store.sizes.Load(sizeSeen{d.Source, recorded.Size})
-			storage[d.Source] = recorded.following(seen[d.Source], running, sawFullSize)
+			storage[d.Source] = recorded.following(seen[d.Source], running)
 		}
 	}
 	return seen

@@ -51,7 +51,8 @@ func TestRecordFollowsItsHolder(t *testing.T) {
 		want            ImageStorage
 	}{
 		"a grown LUN":                   {lun(1), lun(2), true, lun(2)},
-		"a cold shrink":                 {lun(2), lun(1), false, lun(1)},
+		"a cold shrink":                 {lun(2), lun(1), false, lun(2)},
+		"a cold growth":                 {lun(1), lun(2), false, lun(2)},
 		"a deactivated volume":          {lun(2), lun(0), false, lun(2)},
 		"the first run with 0.9":        {onShare, image("a:/vm", 1, 5), true, image("a:/vm", 1, 5)},
 		"a stopped VM proves nothing":   {onShare, image("a:/vm", 1, 5), false, onShare},
@@ -60,7 +61,7 @@ func TestRecordFollowsItsHolder(t *testing.T) {
 		"the first run after that":      {image("new:/vm", 2, 0), image("new:/vm", 2, 12), true, image("new:/vm", 2, 12)},
 		"the holder gets the old share": {image("new:/vm", 2, 12), image("old:/vm", 1, 7), false, image("new:/vm", 2, 12)},
 	} {
-		if got := c.recorded.following(c.found, c.running, c.recorded.Size != 0); got != c.want {
+		if got := c.recorded.following(c.found, c.running); got != c.want {
 			t.Errorf("%s: %+v; want %+v", name, got, c.want)
 		}
 	}
@@ -82,7 +83,7 @@ func TestFormerShareWithTheSameInode(t *testing.T) {
 		{running: true, changed: 900_000, want: 65_001, refused: true},
 	} {
 		local.Running = step.running
-		local.Storage["/i"] = local.Storage["/i"].following(image("new:/vm", 1, step.changed), step.running, false)
+		local.Storage["/i"] = local.Storage["/i"].following(image("new:/vm", 1, step.changed), step.running)
 		share, refused := local.Storage["/i"].Share, errors.As(local.Storage.Check("/i", old), new(OtherShare))
 		if share.Changed != step.want || refused != step.refused || local.awaitsWrites() != step.awaits {
 			t.Fatalf("%+v: the record has %+v, and refuses the former share: %v", step, share, refused)
@@ -97,16 +98,16 @@ func TestFailedLookupKeepsTheShare(t *testing.T) {
 	recorded := image("new:/vm", 1, 5000)
 	recorded.Share.Early = true
 	for _, running := range []bool{false, true} {
-		if got := recorded.following(recorded.placeOnly(), running, false); got.Share != recorded.Share {
+		if got := recorded.following(recorded.placeOnly(), running); got.Share != recorded.Share {
 			t.Errorf("running %v: the record has %+v; want %+v", running, got.Share, recorded.Share)
 		}
 	}
 }
 
-func TestOnlyAWitnessedShrinkCounts(t *testing.T) {
+func TestStoppedVMFollowsNoShrink(t *testing.T) {
 	k, host, _ := newKeeper(t, Record{})
 	storage := StorageMap{"/lun": lun(2)}
-	for _, step := range []struct{ found, want int64 }{{1, 2}, {1, 2}, {2, 2}, {1, 1}} {
+	for _, step := range []struct{ found, want int64 }{{1, 2}, {1, 2}, {2, 2}, {1, 2}} {
 		k.Host = locatingHost{stubHost: host, found: lun(step.found)}
 		k.followDisks(t.Context(), conf.Service{}, []Disk{{Source: "/lun"}}, storage, false)
 		if got := storage["/lun"].Size; got != step.want {

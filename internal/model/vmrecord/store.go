@@ -26,7 +26,6 @@ const (
 type Store struct {
 	renames sync.Map // the VM renames that have been logged, as pairs of former and current name
 	failing sync.Map // services whose last Flush has failed
-	sizes   sync.Map // the values of sizeSeen
 
 	files Files
 	local cluster.NodeID
