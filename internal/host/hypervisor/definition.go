@@ -85,7 +85,7 @@ func (h *Host) sourceOf(ctx context.Context, svc conf.Service, given string) (so
 	if domain.Name != svc.Name {
 		return source{}, fmt.Errorf("the definition is for a VM named %q", domain.Name)
 	}
-	s.uuid = domain.UUID
+	s.xml, s.uuid = domxml.Portable(s.xml), domain.UUID
 	return s, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
 )
 
 // list returns the VMs of this libvirtd that match the given flags. 0 selects all VMs.
@@ -133,9 +134,10 @@ func readState(d *libvirt.Domain) (cluster.VM, error) {
 	return m, err
 }
 
-// persistentXML returns the definition of a domain, with secrets such as VNC passwords.
+// persistentXML returns the portable definition of a domain, with secrets such as VNC passwords.
 func persistentXML(d *libvirt.Domain) (string, error) {
-	return d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE)
+	text, err := d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE)
+	return domxml.Portable(text), err
 }
 
 // isNoDomain reports whether libvirtd replied that there is no such domain.

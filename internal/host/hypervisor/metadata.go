@@ -69,14 +69,18 @@ func defineMetadata(d *libvirt.Domain, m vmrecord.Metadata) (rejected vmrecord.M
 		if s.Current {
 			flags |= libvirt.DOMAIN_SNAPSHOT_CREATE_CURRENT
 		}
-		if made, err := d.CreateSnapshotXML(s.XML, flags); err == nil {
+		if made, err := d.CreateSnapshotXML(domxml.Portable(s.XML), flags); err == nil {
 			made.Free()
 		} else {
 			rejected.Snapshots, failed = append(rejected.Snapshots, s), fmt.Errorf("snapshot %q: %w", s.Name, unwrapLibvirt(err))
 		}
 	}
 	for _, c := range m.Checkpoints {
-		if made, err := d.CreateCheckpointXML(c.XML, libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE); err == nil {
+		made, err := d.CreateCheckpointXML(c.XML, libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE)
+		if hasCode(err, libvirt.ERR_XML_INVALID_SCHEMA) { // any attribute of a newer libvirt causes that
+			made, err = d.CreateCheckpointXML(domxml.BareCheckpoint(c.XML), libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE)
+		}
+		if err == nil {
 			made.Free()
 		} else {
 			rejected.Checkpoints, failed = append(rejected.Checkpoints, c), fmt.Errorf("checkpoint %q: %w", c.Name, unwrapLibvirt(err))

@@ -105,7 +105,8 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 	if local.InTransition = m.InTransition(); local.InTransition {
 		return local, nil, nil
 	}
-	if local.UUID = m.UUID; m.Defined {
+	local.UUID, local.Libvirt = m.UUID, base.Libvirt
+	if m.Defined {
 		if local.Definition, err = persistentXML(d); err != nil {
 			return local, nil, err
 		}
@@ -118,10 +119,15 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 		return local, nil, err
 	}
 	local.Modified = time.Now().UnixMilli()
+	local.Libvirt, err = l.GetLibVersion()
+	if err != nil {
+		return local, nil, err
+	}
 	if local.Transient = !m.Defined; local.Transient {
 		if local.Definition, err = d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE | libvirt.DOMAIN_XML_MIGRATABLE); err != nil {
 			return local, nil, err
 		}
+		local.Definition = domxml.Portable(local.Definition)
 	}
 	text, err := d.GetXMLDesc(libvirt.DOMAIN_XML_SECURE)
 	if err == nil {

@@ -138,6 +138,12 @@ func (d *Document) editWith(element string, edit func(*etree.Element)) error {
 	return err
 }
 
+// SetName replaces the name.
+func (d *Document) SetName(name string) {
+	child(d.root, "name").SetText(name)
+	d.Name = name
+}
+
 // SetUUID replaces the UUID, or adds one.
 func (d *Document) SetUUID(uuid string) {
 	child(d.root, "uuid").SetText(uuid)

@@ -124,7 +124,9 @@ func (s *Store) localCopy(service string, found Local) (e Encoded, id string, er
 		if kind, _ := splitID(name); kind != kindLocal {
 			continue
 		}
-		if kept, err := readRecord(s.files, service, name); err == nil && kept.Version == e.Version {
+		// The hashes can differ, because another release spells the same definition differently.
+		kept, err := Read(s.files, service, name)
+		if err == nil && kept.Version.Modified == found.Modified && kept.sameExceptLibvirt(found.Record) {
 			return e, name, nil
 		}
 	}

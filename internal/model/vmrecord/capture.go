@@ -140,13 +140,19 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	if unchanged && !arrived && !firstRun || outdatedBase && !local.Exists {
 		return nil, unreadable
 	}
-	onlyMoved := arrived && base.Version == role.Version && r.sameExceptNode(stored)
+	respelled := !unchanged && r.sameExceptLibvirt(stored)
+	onlyMoved := base.Version == role.Version && (respelled || arrived && r.sameExceptNode(stored))
 	return &Change{Payload: payload, Modified: max(local.Modified, role.Version.Modified), Running: local.Running, OnlyMoved: onlyMoved}, unreadable
 }
 
 func (r Record) sameExceptNode(other Record) bool {
-	a, errA := r.withoutNode().Encode()
-	b, errB := other.withoutNode().Encode()
+	return r.withoutNode().sameExceptLibvirt(other.withoutNode())
+}
+
+func (r Record) sameExceptLibvirt(other Record) bool {
+	r.Libvirt = other.Libvirt
+	a, errA := r.Encode()
+	b, errB := other.Encode()
 	return errA == nil && errB == nil && bytes.Equal(a, b)
 }
 

@@ -18,6 +18,8 @@ import (
 	"io"
 	"sync"
 	"unicode/utf8"
+
+	"fangnetz/internal/model/domxml"
 )
 
 const (
@@ -42,9 +44,12 @@ var ErrIncomplete = errors.New("the record has the last readable UEFI variables 
 // Record is the state of one VM. The zero value is an empty record.
 type Record struct {
 	UUID string
-	// Definition is the persistent domain XML, or the running configuration of a transient domain.
+	// Definition is the persistent domain XML, or the running configuration of a transient domain. It has passed
+	// domxml.Portable.
 	Definition string
 	Transient  bool `json:",omitempty"`
+	// Libvirt is the version of the libvirt that ran the VM last. Releases before 0.10 do not write it.
+	Libvirt uint32 `json:",omitempty"`
 	// Disks are the writable disks that the VM last ran on.
 	Disks   []Disk     `json:",omitempty"`
 	Storage StorageMap `json:"Places,omitempty"` // empty in a record of release 0.3 or 0.4
@@ -145,6 +150,7 @@ func Decode(payload []byte) (Record, error) {
 	if err != nil || !decodable(payload) || json.Unmarshal(payload, &r) != nil {
 		return Record{}, errors.New("the VM record is corrupt")
 	}
+	r.Definition = domxml.Portable(r.Definition) // releases before 0.10 store libvirt's own text
 	return r, nil
 }
 
