@@ -36,6 +36,10 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 			stored, _ := storedRecord(p, svc) // Definition reports the error
 			return stored.Storage
 		},
+		LastLibvirt: func(svc conf.Service) uint32 {
+			stored, _ := storedRecord(p, svc)
+			return stored.Libvirt
+		},
 		Requirements: serviceReader().Requirements,
 		Libvirt:      h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {

@@ -44,6 +44,8 @@ type Libvirt interface {
 	Capabilities(ctx context.Context, p Platform) (string, error)
 	// CompareCPU succeeds unless libvirt would refuse to start a VM because of its <cpu>.
 	CompareCPU(ctx context.Context, p Platform, cpu string) error
+	// Understands succeeds unless libvirt is older than the version `writtenBy`, and would reject the definition.
+	Understands(ctx context.Context, definition string, writtenBy uint32) error
 }
 
 // Object is a storage pool or a virtual network.

@@ -53,6 +53,21 @@ func (c *vmCheck) platform(ctx context.Context) {
 	if namesCPU(d) {
 		c.require(c.customCPU(ctx, p, caps.Models), need("CPU model", d.CPU.Model), "virsh domcapabilities | grep usable")
 	}
+	c.understood(ctx)
+}
+
+// understood has an older libvirt validate the definition from a newer one, unless a refusal is already predicted.
+func (c *vmCheck) understood(ctx context.Context) {
+	c.mu.Lock()
+	predicted := slices.ContainsFunc(c.problems, Problem.leftToLibvirt)
+	c.mu.Unlock()
+	if predicted || c.LastLibvirt == nil || c.req.Live != "" {
+		return
+	}
+	if version := c.LastLibvirt(c.svc); version != 0 {
+		c.require(c.libvirt.Understands(ctx, c.document.String(), version), need("the definition of", c.svc.Name),
+			"virsh version # upgrade this node, or remove the setting from the VM")
+	}
 }
 
 func (c *vmCheck) capabilities(ctx context.Context, p Platform) (capabilities, error) {

@@ -113,6 +113,8 @@ type Node struct {
 	Definition func(svc conf.Service) (string, error)
 	// ImageStorage returns the storage on which the VM last used its images. It is nil if there are no VM records.
 	ImageStorage func(svc conf.Service) vmrecord.StorageMap
+	// LastLibvirt returns the version of the libvirt that ran the VM last, or 0. It is nil if there are no VM records.
+	LastLibvirt func(svc conf.Service) uint32
 	// Rescans lets the check rescan a device that the VM has at a larger size.
 	Rescans bool
 	// Links lists the network interfaces. If it is nil, the kernel is asked.
