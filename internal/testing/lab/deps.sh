@@ -3,9 +3,9 @@
 #
 # Installs the Debian packages named in deps/LIST.txt without starting or enabling a daemon.
 # In a list, A|B means A if the release has it, otherwise B. The list "demo" also builds the
-# lab's guest, and "test" the kernel of its QEMU hosts. "arm64" and "platforms" build the parts of
-# other platforms. Stale files in the cache are removed. If nothing is missing or stale, the script
-# needs neither root nor the network. On RHEL, deps/rhel.txt replaces "build" and "packages".
+# lab's guest, and "test" the kernel of its QEMU hosts. "arm64", "platforms" and "libvirt13" build
+# the parts of other platforms. Stale files in the cache are removed. If nothing is missing or stale,
+# the script needs neither root nor the network. On RHEL, deps/rhel.txt replaces "build" and "packages".
 set -euo pipefail
 
 lab=$(dirname "$(readlink -f "$0")")
@@ -170,4 +170,7 @@ fi
 if [[ " $* " == *' platforms '* ]]; then
 	build_platform modular "$lab/deps/modular.sh"
 	build_platform el9 "$lab/deps/el9.sh"
+fi
+if [[ " $* " == *' libvirt13 '* ]]; then
+	build_platform libvirt13 "$lab/deps/libvirt13.sh"
 fi

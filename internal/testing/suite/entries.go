@@ -168,6 +168,8 @@ func platformSetup(test string) []string {
 		return []string{deps, "make -s -j1 deps-packages packages ARCH=arm64"}
 	case strings.Contains(test, "RHEL"), strings.Contains(test, "SELinux"):
 		return []string{deps}
+	case strings.Contains(test, "MixedLibvirt"):
+		return []string{labDir + "/deps.sh libvirt13"}
 	}
 	return nil
 }

@@ -6,12 +6,14 @@ private_apt() {
 	(cd "$work" && APT_CONFIG=$work/apt.conf apt-get -qq -y "$@" </dev/null)
 }
 
-# private_apt_init TYPE ARCHITECTURE reads the package lists. TYPE is deb or deb-src.
+# private_apt_init TYPE ARCHITECTURE [RELEASE] reads the package lists. TYPE is deb or deb-src.
+# RELEASE is a codename, by default the host's.
 private_apt_init() {
 	mkdir -p "$work"/{lists,archives}/partial "$work/empty"
 	touch "$work/status"
 	apt-get indextargets --format "$1 [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] \$(REPO_URI) \$(RELEASE) main" \
 		'Origin: Debian' 'Component: main' | sort -u >"$work/sources.list"
+	[ $# -lt 3 ] || sed -Ei "s/ [a-z]+(-[a-z-]+)? main$/ $3\1 main/" "$work/sources.list"
 	cat >"$work/apt.conf" <<-END
 		APT { Architecture "$2"; Architectures { "$2"; }; Install-Recommends "false"; Sandbox::User "root"; };
 		Acquire::Languages "none";
