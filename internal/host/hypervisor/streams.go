@@ -119,6 +119,14 @@ func (t *tunnel) sendStream(near net.Conn, via remote) {
 	ssh.Copy(io.Discard, near)
 }
 
+// withholds reports whether a call would tell the target that cmand has aborted a parallel migration. libvirtd answers
+// that call only after its QEMU, which may hang, and a cmand that exits cannot run reapTarget. If the connection closes
+// instead, libvirtd kills that QEMU by itself. After any other failure the call passes, because its reply has the cause.
+func (t *tunnel) withholds(m message, s *switchover) bool {
+	aborted := len(t.streams) > 0 && s.unrevoked.Err() != nil
+	return aborted && m.is(rpcFinish) && m.cancelled()
+}
+
 // reapTarget destroys the target's QEMU if it outlives a failed parallel migration. QEMU 7.2 can wait forever
 // for a lost stream, and both libvirtds then wait for that QEMU's monitor. reapTarget acts only after the
 // source has canceled the migration, because the guest can then never resume on the target.

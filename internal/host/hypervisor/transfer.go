@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -59,7 +60,14 @@ func (h *Host) relayCalls(t *tunnel, j *job, admit func(context.Context) error) 
 	until, hangUp := context.WithCancel(t.ctx)
 	j.hangUp = hangUp
 	socket := t.virt + ".job"
-	finishCall := func(m message) error { return j.switchover.finishCall(m, admit) }
+	finishCall := func(m message) error {
+		err := j.switchover.finishCall(m, admit)
+		if t.withholds(m, j.switchover) {
+			hangUp()
+			return net.ErrClosed
+		}
+		return err
+	}
 	if err := t.forward(socket, t.libvirtd, rpcFilter{finishCall, j.switchover.finishReply, until}); err != nil {
 		return nil, nil, fmt.Errorf("cannot listen for the migration: %w", err)
 	}
