@@ -139,6 +139,7 @@ bench-migration: deps-demo build ## measure live migration
 	$(LAB_BENCH) '^BenchmarkMigrationLatency$$' -benchtime 3x
 bench-movedisk: deps-demo build ## measure a disk move beside virsh blockcopy
 	$(LAB_BENCH) '^BenchmarkMoveDisk$$' -benchtime 5x
+	$(LAB_BENCH) '^BenchmarkBackup$$' -benchtime 5x
 bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 bench-cord: deps-bench build ## measure the failover of a host that is off, hung or unplugged, beside Pacemaker

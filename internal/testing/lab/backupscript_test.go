@@ -2,29 +2,22 @@ package lab
 
 import (
 	"fmt"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestBackupScripts interrupts both backup examples, and compares what they have saved with the disks.
+// TestBackupScripts interrupts vm-backup, and compares what it has saved with the disks.
 func TestBackupScripts(t *testing.T) {
 	prereq.Long(t)
 	prereq.Programs(t, "virtnbdbackup")
 	p, images := newToolPair(t, 2), newShare(t, "qcow") // on the pair's share, a backup would count as a write of the guest
 	dir := sharePath(images.name)
-	script, err := os.ReadFile("../../../contrib/backup/vm-backup")
-	guide, guideErr := os.ReadFile("../../../docs/vms.md")
-	allSucceed(t, err, guideErr)
-	example := strings.NewReplacer("/srv/images", dir, "/backup/", dir+"/saved-", "vda", "hda", "cp $image", "$DELAY\ncp $image").
-		Replace(regexp.MustCompile("set -e\nimage=[^`]*").FindString(string(guide)))
 	for _, h := range p.Hosts {
 		images.mount(t, h)
-		shell(t, h, "mount -t tmpfs -o size=4m none /mnt")
-		allSucceed(t, h.WriteFile("/root/vm-backup", string(script), 0o755), h.WriteFile("/root/example", example, 0o755))
+		shell(t, h, "mount -t tmpfs -o size=4m none /mnt && mount -t tmpfs -o size=300m none /media")
+		installBackupScript(t, h)
 	}
 	shell(t, p.host1, fmt.Sprintf(`set -e; head -c 16M /dev/urandom >/root/data; cp /root/data %s; cat %s /root/data >/root/system
 qemu-img convert -O qcow2 /root/system %s/web.qcow2
@@ -37,18 +30,15 @@ sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,;
 		shell(t, p.host1, "qemu-img convert "+image+" /root/restored && cmp -i 1024 /root/restored "+original)
 	}
 	p.step(t, "a move after an expired hold", func(t *testing.T) {
-		late := inBackground(t, p.host1, "mkfifo /root/go; DELAY='cat /root/go' "+hold+"--hold-timeout 2 -- /root/example")
+		late := inBackground(t, p.host1, "mkfifo /root/go; "+hold+"--hold-timeout 2 -- sh -c 'cat /root/go; exec /root/vm-backup web "+dir+"/backup'")
 		awaitScript(t, p.host1, "pgrep -fx 'cat /root/go'")
 		shell(t, p.host1, "clusvcadm --drain "+p.host1.ClusterName()+" && echo >/root/go")
 		if late().Exit == 0 {
-			t.Fatal("the example succeeded without its VM")
+			t.Fatal("the backup succeeded without its VM")
 		}
 		awaitStatus(t, p.host1, "after its hold had expired")
-		shell(t, p.host2, hold+"-- /root/example && [ ! -e "+dir+"/web.overlay ] && ! clustat --json | grep 'hold had expired'")
-		restores(t, dir+"/saved-web.qcow2", "/root/system")
+		shell(t, p.host2, backup+" && ! clustat --json | grep 'hold had expired'")
 		shell(t, p.host1, "clusvcadm --undrain "+p.host1.ClusterName())
-		wantFailure(t, p.host1, "DELAY=false "+hold+"-- /root/example")
-		shell(t, p.host1, "[ ! -e "+dir+"/web.overlay ]")
 	})
 	p.step(t, "signals", func(t *testing.T) {
 		// The hook stops virtnbdbackup once its job exists.
@@ -64,6 +54,12 @@ sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,;
 		interrupt("TERM")
 		run(t, p.host1, "ls", saved+"/hda.full.data")
 		wantFailure(t, p.host1, "virsh backup-dumpxml web")
+		starved := inBackground(t, p.host1, "VM_BACKUP_SCRATCH=/media PYTHONPATH=/root/slow "+backup)
+		awaitScript(t, p.host1, "virsh backup-dumpxml web | grep /media/ && fallocate -l 100M /media/filler")
+		if out := starved(); out.Exit == 0 || !strings.Contains(out.Stderr, "/media has less than") {
+			t.Fatalf("the backup without scratch space: %+v", out)
+		}
+		wantFailure(t, p.host1, "virsh backup-dumpxml web")
 		interrupt("KILL")
 		awaitStatus(t, p.host2, "the command of its hold has ended, but a backup is running")
 		shell(t, p.host1, backup+" && "+backup+" && virtnbdrestore -U qemu:///system -i "+saved+" -o /root/files")
@@ -74,7 +70,7 @@ sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,;
 		shell(t, p.host1, "virsh attach-disk web "+lunPath("spare")+" vdb && "+backup)
 		restores(t, saved+"/hda.qcow2", "/root/system")
 		restores(t, saved+"/vdb.qcow2", "/root/data")
-		wantFailure(t, p.host1, hold+"-- /root/example", "further disks")
 		wantFailure(t, p.host1, hold+"-- /root/vm-backup web /mnt", "has not completed")
+		wantFailure(t, p.host1, "virsh backup-dumpxml web")
 	})
 }

@@ -2,7 +2,6 @@ package lab
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -61,12 +60,13 @@ func TestBackupTool(t *testing.T) {
 	prereq.Long(t)
 	prereq.Programs(t, "virtnbdbackup", "qemu-ga")
 	p := backupPair{witnessPair: newWitnessPair(t), dir: sharePath("pair")}
-	script, err := os.ReadFile("../../../contrib/backup/vm-backup")
-	allSucceed(t, err, p.host1.WriteFile("/root/vm-backup", string(script), 0o755), p.host2.WriteFile("/root/vm-backup", string(script), 0o755))
+	installBackupScript(t, p.host1)
+	installBackupScript(t, p.host2)
 	defineAgentGuest(t, p.host1, "linux", p.dir)
 	p.form(t)
 	shell(t, p.host1, "virsh start linux && ccs --addvm linux --activate")
 	p.awaitCount(t, p.host1)
+	p.step(t, "the server hangs during the freeze", p.hangDuringFreeze)
 	p.step(t, "a timer on each node during a migration", func(t *testing.T) {
 		wantOutput(t, p.host1, p.backup(), "Backup level: [full]")
 		migration := p.beginMigration(t, p.host1, "clusvcadm -M vm:linux -m "+p.host2.ClusterName())
@@ -98,6 +98,24 @@ func TestBackupTool(t *testing.T) {
 		wantOutput(t, p.host2, p.backup()+" && ls "+p.dir+"/backup/current/vdb.*.data", "Backup level: [full]")
 		p.awaitCount(t, p.host2)
 	})
+}
+
+func (p backupPair) hangDuringFreeze(t *testing.T) {
+	const hook = `import libvirt, os
+freeze = libvirt.virDomain.fsFreeze
+libvirt.virDomain.fsFreeze = lambda *a: (freeze(*a), os.system("printf hang >` + SharedDir + `/backup/host1; touch /root/hangs"))[0]
+`
+	server := newShare(t, "backup")
+	server.mount(t, p.host1)
+	defer server.set(t, storageOK, p.host1)
+	must(t, p.host1.WriteFile("/root/hook/sitecustomize.py", hook, 0o644))
+	result := inBackground(t, p.host1, "PYTHONPATH=/root/hook clusvcadm --hold vm:linux -- /root/vm-backup linux /srv/backup/linux")
+	awaitScript(t, p.host1, "test -e /root/hangs")
+	p.awaitCount(t, p.host1)
+	server.set(t, storageOK, p.host1)
+	if out := result(); out.Exit != 0 || !strings.Contains(out.Stderr, "thawed linux early") {
+		t.Fatalf("the backup: %+v", out)
+	}
 }
 
 // freezeDuringMoves needs the guest on host2, and leaves it on host1.
