@@ -2,10 +2,8 @@ package hypervisor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -35,7 +33,7 @@ func (h *Host) beginSwitchover(ctx context.Context, here *conn, name string) (*s
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.file = filepath.Join(h.switchoverDir(), url.PathEscape("vm:"+name))
+	s.file = filepath.Join(h.switchoverDir(), journalName(name))
 	if err := errors.Join(os.MkdirAll(h.switchoverDir(), 0o700), s.store(cluster.HandoverPending)); err != nil {
 		h.switchovers.Delete(name)
 		return nil, err
@@ -52,9 +50,8 @@ func (h *Host) settleInterrupted() {
 			continue
 		}
 		file := filepath.Join(h.switchoverDir(), e.Name())
-		var j switchoverJournal
-		text, err := os.ReadFile(file)
-		if err != nil || json.Unmarshal(text, &j) != nil || j.Format != switchoverFormat {
+		j, err := readSwitchoverJournal(file)
+		if err != nil || j.Format != switchoverFormat {
 			h.note("", fmt.Sprintf("%s:1: not a migration in format %d; if its VM is paused here, do not resume it", file, switchoverFormat))
 			continue
 		}
@@ -167,7 +164,8 @@ func (h *Host) endCopy(ctx context.Context, here *conn, name string) error {
 		}
 		return nil
 	}
-	if relay, err := h.relaySource(here, name, confirm); err == nil {
+	relay, err := h.relaySource(here, name, confirm)
+	if err == nil {
 		defer relay.close()
 		_, err = do(ctx, relay.conn, h.limits.destroy, func(ctx context.Context, l *link) (*libvirt.Domain, error) {
 			return withDomain(name, func(d *libvirt.Domain) (*libvirt.Domain, error) {
@@ -182,6 +180,8 @@ func (h *Host) endCopy(ctx context.Context, here *conn, name string) error {
 	if m, _, err := here.lookup(ctx, name); err != nil || m.State != "paused" {
 		return err
 	}
+	h.note(name, fmt.Sprintf("destroying the paused copy of a migration, because libvirt has not ended it (%v); "+
+		"libvirt may give the images back to root, so check their owner if the guest gets I/O errors on the target", err))
 	return ignore(act(ctx, here, h.limits.destroy, name, (*libvirt.Domain).Destroy), libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID)
 }
 

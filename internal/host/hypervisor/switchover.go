@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -10,19 +9,7 @@ import (
 	"time"
 
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/sys/atomicfile"
 )
-
-const switchoverFormat = 1
-
-// switchoverJournal tells the next cmand of this boot what to do with the source's copy of a migrating VM.
-type switchoverJournal struct {
-	Format   int
-	VM       string
-	URI      string // of its libvirtd
-	ID       uint   // libvirt's number of the running domain
-	Handover cluster.Handover
-}
 
 // switchover follows the cluster.Handover of one migration, and enforces its rule on the calls to both libvirtds.
 //
@@ -62,11 +49,7 @@ func (s *switchover) store(stage cluster.Handover) error {
 	}
 	j := s.journal
 	j.Handover = stage
-	text, err := json.Marshal(j)
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.Replace(s.file, text, 0o600); err != nil {
+	if err := j.write(s.file); err != nil {
 		return fmt.Errorf("cannot record the state of the migration: %w", err)
 	}
 	return nil

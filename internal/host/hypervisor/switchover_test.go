@@ -7,7 +7,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"libvirt.org/go/libvirt"
@@ -92,6 +94,12 @@ func TestNextCmandSettles(t *testing.T) {
 			if err := s.store(c.handover); err != nil {
 				t.Fatal(err)
 			}
+			if c.reason == byMigration { // these cases have a full /run
+				s.journal.Handover = c.handover
+				if err := s.journal.writeLink(s.file); err != nil {
+					t.Fatal(err)
+				}
+			}
 			p.source.set("web", c.state, c.reason, true)
 			p.host = Open(Options{URI: p.host.uri, SocketDir: p.host.socketDir, RunDir: p.host.runDir})
 			defer p.host.Close()
@@ -101,6 +109,39 @@ func TestNextCmandSettles(t *testing.T) {
 				t.Error("the source's copy was destroyed, which takes the images from the target")
 			}
 		})
+	}
+}
+
+func TestJournalAsALink(t *testing.T) {
+	dir := t.TempDir()
+	for seed := range uint64(50) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		word := func(longest int) (text string) {
+			for range 1 + r.IntN(longest) {
+				text += string(`a %"\:?.`[r.IntN(8)])
+			}
+			return text
+		}
+		want := switchoverJournal{switchoverFormat, word(70), word(50), uint(r.Uint32()), cluster.HandoverPending}
+		file := filepath.Join(dir, journalName(want.VM))
+		for _, write := range []func(string) error{want.writeLink, want.write, want.writeLink} {
+			writeErr := write(file)
+			link, _ := os.Readlink(file)
+			if got, err := readSwitchoverJournal(file); got != want || errors.Join(writeErr, err) != nil || len(link) > 127 {
+				t.Fatalf("seed %d: read %+v from %q, %v, %v; want %+v", seed, got, link, writeErr, err, want)
+			}
+		}
+	}
+}
+
+func TestDestroyOfALeftoverIsLogged(t *testing.T) {
+	p, logged := newPair(t), ""
+	p.host.limits, p.host.socketDir = defaultLimits, "/dev/null/sockets"
+	p.host.note = func(_, text string) { logged += text }
+	p.source.set("web", 3, 2, true)
+	err := p.host.endCopy(t.Context(), p.host.all()[0], "web")
+	if err != nil || p.taken("source: destroy") != 1 || !strings.Contains(logged, "has not ended it (cannot create") {
+		t.Errorf("endCopy = %v, and logs %q; steps: %q", err, logged, p.steps())
 	}
 }
 
