@@ -41,10 +41,13 @@ func (d Disk) bootClass() string {
 }
 
 // Dispensable reports whether the VM may start without one of its disks, if that has been deleted: the disk is a CD
-// image in a file, the VM boots from another disk, and no startupPolicy decides.
+// image in a file, and its startupPolicy is optional. Without a policy, the VM must boot from another disk.
 func (d *Domain) Dispensable(disk Disk) bool {
 	inFile := disk.Source.Volume != "" || disk.Source.File != "" && !strings.HasPrefix(disk.Source.File, "/dev/")
-	return disk.Device == "cdrom" && inFile && disk.Source.Policy == "" && d.BootsFromDisk()
+	if disk.Device != "cdrom" || !inFile {
+		return false
+	}
+	return disk.Source.Policy == "optional" || disk.Source.Policy == "" && d.BootsFromDisk()
 }
 
 // Eject empties the drives that hold one of some images, if they are Dispensable. It reports whether there was one.

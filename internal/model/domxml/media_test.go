@@ -25,6 +25,9 @@ func TestEject(t *testing.T) {
 		"CD first, by device":     {"", fmt.Sprintf(disk+cd, "<boot order='2'/>", "", "<boot order='1'/>"), false},
 		"only the CD is bootable": {"", fmt.Sprintf(disk+cd, "", "", "<boot order='1'/>"), false},
 		"an explicit policy":      {"", fmt.Sprintf(disk+cd, "", "startupPolicy='mandatory'", ""), false},
+		"optional":                {"", fmt.Sprintf(disk+cd, "", "startupPolicy='optional'", ""), true},
+		"optional, and first":     {"<boot dev='cdrom'/><boot dev='hd'/>", fmt.Sprintf(disk+cd, "", "startupPolicy='optional'", ""), true},
+		"requisite":               {"", fmt.Sprintf(disk+cd, "", "startupPolicy='requisite'", ""), false},
 		"a disk":                  {"", "<disk device='disk'><source file='/iso'/></disk>", false},
 		"a block device":          {"", fmt.Sprintf(disk, "") + "<disk type='block' device='cdrom'><source dev='/iso'/></disk>", false},
 	} {

@@ -189,8 +189,9 @@ func TestHungISOServer(t *testing.T) {
 		isos.mount(t, h)
 	}
 	web := p.addWriter(t, "web", "<disk type='file' device='cdrom'><source file='"+sharePath(isos.name)+"/web.iso'/><target dev='hdc' bus='ide'/></disk>")
+	optional := p.addWriter(t, "optional", "<disk type='file' device='cdrom'><source file='"+sharePath(isos.name)+"/web.iso' startupPolicy='optional'/><target dev='hdc' bus='ide'/></disk>")
 	p.form(t)
-	p.place(t, p.host1, web)
+	p.place(t, p.host1, web, optional)
 	hung := isos.set(t, storageHung, p.Hosts...)
 	defer isos.set(t, storageOK, p.Hosts...)
 	awaitMatch(t, p.host2, "isos", "clustat", "--check")
@@ -198,6 +199,7 @@ func TestHungISOServer(t *testing.T) {
 	p.spared(t, p.host1, web)()
 	must(t, p.host1.PowerOff())
 	measured(t, "hang to first write", hung, p.awaitGuests(t, p.host2, web))
+	optional.awaitWrite(t, time.Minute, hung, p.host2)
 	wantOutput(t, p.host2, "clustat --history", "the CD drive is empty")
 	wantOutput(t, p.host2, "virsh dumpxml --inactive web", "web.iso")
 	p.step(t, "the guest can move, restart and get its image back", func(t *testing.T) {
