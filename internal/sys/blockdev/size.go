@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -50,8 +52,27 @@ func (d Device) rescan(ctx context.Context, node string) error {
 		return unix.IoctlSetInt(int(f.Fd()), unix.LOOP_SET_CAPACITY, 0)
 	case d.Attribute("device/state") == "running": // a SCSI path that can answer
 		return os.WriteFile(string(d)+"/device/rescan", []byte("1"), 0)
-	case d.Attribute("device/state") == "live":
-		return os.WriteFile(string(d)+"/device/rescan_controller", []byte("1"), 0)
 	}
-	return nil
+	return d.rescanNVMe(ctx)
+}
+
+// nvmeScanTime limits the wait for a new size. The kernel scans in the background, and does not report the end.
+const nvmeScanTime = 500 * time.Millisecond
+
+// rescanNVMe rescans the live controllers of a namespace. With native multipath, its device is the subsystem, which links
+// to them. Other devices have none.
+func (d Device) rescanNVMe(ctx context.Context) (err error) {
+	before, asked := d.Size(), false
+	controllers, _ := filepath.Glob(string(d) + "/device/nvme*") // the pattern is valid
+	for _, c := range append(controllers, string(d)+"/device") {
+		if Device(c).Attribute("state") == "live" {
+			asked, err = true, errors.Join(err, os.WriteFile(c+"/rescan_controller", []byte("1"), 0))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, nvmeScanTime)
+	defer cancel()
+	for asked && d.Size() == before && ctx.Err() == nil {
+		time.Sleep(nvmeScanTime / 25)
+	}
+	return err
 }
