@@ -76,6 +76,13 @@ func TestFaults(t *testing.T) {
 			replace(&f.conf, `nodeid="2">`, `nodeid="2"><altname name="alt2"/>`)
 			f.names["alt1"], f.names["alt2"] = "192.168.30.11", "192.168.30.12"
 		}, "warning links both cluster links use bond1"},
+		"DLM on two links without a bond": {func(f *fixture) {
+			in(f.outputs, "ip -json", `"linkinfo":{"info_kind":"bond","info_data":{"mode":"active-backup","miimon":100,"arp_interval":0}},"addr_info":[`, `"addr_info":[{"local":"192.168.30.11"},`)
+			replace(&f.conf, `nodeid="1">`, `nodeid="1"><altname name="alt1"/>`)
+			replace(&f.conf, `nodeid="2">`, `nodeid="2"><altname name="alt2"/>`)
+			replace(&f.conf, `<cman `, `<dlm/><cman `)
+			f.names["alt1"], f.names["alt2"] = "192.168.30.11", "192.168.30.12"
+		}, "warning links bond that link; only if you cannot\nwarning links both cluster links use bond1"},
 		"a bridge that forgets the ring": {func(f *fixture) {
 			replace(&f.conf, `token="3000"`, `token="3000" secauth="off"`)
 			replace(&f.conf, `<cman `, `<cman transport="udp" `)

@@ -47,7 +47,7 @@ func redundancy(ctx context.Context, h *host, out *notes) error {
 	bonded := len(under) > 0 && slices.Contains([]string{"bond", "team"}, under[0].Info.Kind)
 	if usesDLM := h.Conf.DLM.Wanted || h.hasLockspaces(); usesDLM && len(under) == 2 && !bonded && !h.Conf.DLM.SCTP {
 		out.warn("man cluster.conf # dlm", "DLM uses only the first cluster link; if %s fails, no node is fenced, and LVM and GFS2 block on all nodes; "+
-			`bond that link, or stop the cluster and set <dlm protocol="sctp"/>`, under[0].Name)
+			"bond that link; %s", under[0].Name, sctpFallback)
 	}
 	switch {
 	case len(under) == 2 && under[0].Name == under[1].Name && under[0].Info.Kind != "bond":
@@ -104,3 +104,7 @@ func (h *host) snooping(out *notes, d device) {
 			"corosync uses multicast over %s, which has IGMP snooping but no querier; the nodes will lose contact after a few minutes", d.Name)
 	}
 }
+
+// sctpFallback follows the advice to use a bond.
+const sctpFallback = `only if you cannot, check that "modprobe sctp" works on all nodes (RHEL has it in kernel-modules-extra, and blacklists it), ` +
+	`load it at boot, stop the cluster and set <dlm protocol="sctp"/>`

@@ -24,7 +24,7 @@ func outages(_ context.Context, h *host, out *notes) error {
 	}
 	if h.hasLockspaces() && !h.Conf.HasSecondLink() {
 		out.advise("man cluster.conf # altname, dlm", "DLM cannot merge after a network outage, so only one node keeps its guests and the others are fenced; "+
-			`a bond across two switches avoids that, and so does a second cluster link with <dlm protocol="sctp"/>`)
+			"bond the cluster link across two switches; %s with a second cluster link", sctpFallback)
 	}
 	errorPolicies(h, out)
 	return nil
