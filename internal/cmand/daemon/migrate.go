@@ -10,6 +10,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
 )
 
 // progressTime is how often the progress of a migration is multicast.
@@ -63,7 +64,7 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 			"memory", fmt.Sprintf("%.0f MiB", mib), "rate", fmt.Sprintf("%.0f MiB/s", mib/took.Seconds()))
 	}
 	end := done(err)
-	end.Detour = detour
+	end.Detour, end.NoConnection = detour, errors.Is(err, ssh.ErrNoConnection)
 	end.Running, end.Unstarted = here, err != nil && last.Processed == 0 && ctx.Err() == nil
 	if busy, ok := errors.AsType[cluster.BusyError](err); ok && here && !a.Force {
 		end.Busy = string(busy)

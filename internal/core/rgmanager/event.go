@@ -107,6 +107,8 @@ type (
 		Busy string `json:",omitempty"`
 		// Detour is the name at which a Migrate has reached its target, because the usual network failed.
 		Detour string `json:",omitempty"`
+		// NoConnection is set if the target of a Migrate has not accepted an SSH connection.
+		NoConnection bool `json:",omitempty" since:"17"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 		Quiet   bool                     `json:",omitempty"` // part of an endless retry, so not logged

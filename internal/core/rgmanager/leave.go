@@ -116,6 +116,9 @@ func (m *Manager) vacate(s *service) {
 		m.limitShutdownWait(id)
 		return
 	}
+	if m.awaitsLogin(s) {
+		return
+	}
 	ended := !s.MayRun.Has(id) // maintenance mode has not recovered it
 	mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !m.endsWithHost(s, id) && !ended
 	if mayMigrate && m.pinned(s, forShutdown) == unpinned {
@@ -169,7 +172,7 @@ func (m *Manager) evacuationLimit(n *node) time.Duration {
 // take longer than the shutdown timeout.
 func (m *Manager) evacuates(s *service) bool {
 	migrates := s.Job != nil && s.Job.Kind == migrate && m.node(s.Owner).Policy == conf.ShutdownMigrate
-	return migrates && m.awaitsMigrations() || m.delaysShutdown(s)
+	return (migrates || m.awaitsLogin(s)) && m.awaitsMigrations() || m.delaysShutdown(s)
 }
 
 // Evacuations counts the migrations for which a planned stop may have to wait up to LongestEvacuation.

@@ -77,6 +77,7 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	outageTimer:    {down},
 	evacuateTimer:  {leaving, released},
 	busyLeaveTimer: {leaving},
+	loginTimer:     {leaving},
 	departTimer:    {ready, leaving},
 	doubtTimer:     {ready},
 	failbackTimer:  {ready},
@@ -166,6 +167,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {
 		n.Policy, n.Until, n.BusyOver, n.HostShutdown = "", 0, false, false
+		n.Logins = refusedLogins{}
 	}
 	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.hasReported(), 0
 	if n.Unsaved = n.Unsaved && to == leaving; !n.VMsUnknown {

@@ -136,6 +136,9 @@ func (m *Manager) migrated(s *service, ev Done) {
 	m.note(j.Node, "err", "Migration of %s to %s failed: %s", s.name, m.nodeName(j.Target), ev.Error)
 	if ev.Running && m.node(j.Target).hasReported() {
 		m.ruleOut(s, j.Target, migrationEnd)
+		if ev.NoConnection {
+			m.noteRefusedLogin(s)
+		}
 		if !ev.Unstarted || !m.tryNextTarget(s) {
 			m.finish(s, cluster.RunsOnOriginal)
 		}
@@ -191,6 +194,9 @@ func (m *Manager) arrived(s *service) {
 		return
 	}
 	m.note(j.Node, "notice", "Migration of %s to %s completed", s.name, m.nodeName(j.Target))
+	if source := m.node(j.Node); source.leaves() {
+		source.Logins.Repeated = false
+	}
 	m.adopt(s, j.Target)
 	s.suspect(copies...)
 	m.finish(s, cluster.Success)

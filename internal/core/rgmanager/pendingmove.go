@@ -23,6 +23,8 @@ func (m *Manager) pendingMove(s *service, online cluster.NodeIDs) *cluster.Pendi
 	case j != nil:
 	case m.delaysShutdown(s):
 		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: reason.New(whyBusy, s.Busy).String()}
+	case m.awaitsLogin(s):
+		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: reason.New(whyAwaitsLogin).String()}
 	case m.node(s.Owner).Drained:
 		return &cluster.PendingMove{Cause: cluster.MoveForDrain, WaitsFor: m.drainDelay(s, online).String()}
 	case s.Home != 0 && s.Home != s.Owner && m.lists(s.Home):

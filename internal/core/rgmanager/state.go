@@ -146,6 +146,8 @@ type node struct {
 	Until  Time   `json:",omitempty"`
 	// HostShutdown is set while a node leaves because its host shuts down.
 	HostShutdown bool `json:",omitempty"`
+	// Logins holds the migrations of a host shutdown that could not connect.
+	Logins refusedLogins `json:",omitzero" since:"17"`
 	// BusyOver is set when a leaving node no longer waits for busy VMs.
 	BusyOver bool `json:",omitempty"`
 	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.

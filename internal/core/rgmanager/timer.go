@@ -60,6 +60,7 @@ const (
 	departTimer      purpose = "depart"   // pause before a leaving node is asked again which services it runs
 	doubtTimer       purpose = "doubt"    // pause before the node is asked again about unknown service states
 	evacuateTimer    purpose = "evacuate" // deadline to migrate the VMs off a host that is shutting down
+	loginTimer       purpose = "login"    // loginPause
 	manualFenceTimer purpose = "byhand"   // like ringTimer, but after fence_node; owned by node.ManualFence
 	switchTimer      purpose = "switch"   // deadline to confirm a maintenance mode change; owned by state.Switch
 	settleTimer      purpose = "settle"   // pause between queries after a failed migration; owned by the job
@@ -197,6 +198,8 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.retryLocate(w.Node)
 	case evacuateTimer:
 		m.evacuationOver(w.Node)
+	case loginTimer:
+		m.loginPauseOver(w.Node)
 	case failbackTimer:
 		m.endProbation(w.Node)
 	case evictTimer:

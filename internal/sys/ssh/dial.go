@@ -23,6 +23,14 @@ import (
 
 const tryAgain = time.Second // delay before retrying after a host has rejected the connection
 
+// ErrNoConnection matches the error of a host that was unreachable, or that refused the connection before a login.
+var ErrNoConnection = errors.New("no SSH connection")
+
+// unreached is the error of the transport connection.
+type unreached struct{ error }
+
+func (u unreached) Unwrap() []error { return []error{u.error, ErrNoConnection} }
+
 // Destination identifies a host as an ssh command line would.
 type Destination struct {
 	Host string // a host name, or an alias from ~/.ssh/config
@@ -115,6 +123,8 @@ func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 // the host sent instead, if any.
 type rejectedError struct{ text string }
 
+func (rejectedError) Is(target error) bool { return target == ErrNoConnection }
+
 func (t rejectedError) Error() string {
 	return fmt.Sprintf("the remote sshd rejected the connection (%s); check its limit on concurrent logins (MaxStartups in sshd_config) and its bans (fail2ban, hosts.deny, PerSourcePenalties); add the nodes to PerSourcePenaltyExemptList", cmp.Or(t.text, "no reason given"))
 }
@@ -137,7 +147,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 	// Connect before loading keys, so that an unreachable host is reported in preference to key errors.
 	raw, s, err := d.reach(ctx, s)
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect: %w", err)
+		return nil, fmt.Errorf("cannot connect: %w", unreached{err})
 	}
 	keys, skipped, err := s.signers()
 	if err != nil {

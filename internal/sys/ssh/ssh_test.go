@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -689,7 +690,7 @@ func TestLogin(t *testing.T) {
 		}
 		s.configure(t, "StrictHostKeyChecking no", "ConnectTimeout 1")
 		s.full.Store(100)
-		if _, err := s.dial(t, nil); err == nil || !strings.Contains(err.Error(), "rejected the connection (Exceeded MaxStartups)") {
+		if _, err := s.dial(t, nil); !errors.Is(err, ErrNoConnection) || !strings.Contains(err.Error(), "rejected the connection (Exceeded MaxStartups)") {
 			t.Errorf("Dial = %v", err)
 		}
 	})
