@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strconv"
 
+	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/damage"
 	"fangnetz/internal/host/hypervisor"
@@ -79,6 +80,8 @@ func configure(h *hypervisor.Host, c *conf.Config, log *slog.Logger) {
 
 // host adapts hypervisor.Host to the daemon's Hypervisor interface.
 type host struct{ *hypervisor.Host }
+
+var _ daemon.Saver = host{}
 
 func (h host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (bool, error) {
 	err := h.Host.Migrate(ctx, svc, node, progress)

@@ -367,6 +367,9 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 				seen.Starting = true
 			case !m.Running && !seen.Unasked:
 				seen.Emigrated = x.Hypervisor.Emigrated(ctx, svc.Name)
+				if q.Saved && m.Defined {
+					seen.Saved = x.savedMemory(ctx, *svc, q.Added)
+				}
 			}
 			if len(unmanaged) > 0 {
 				seen.DiskUser = x.guard.use.UserAmong(ctx, c, svc, unmanaged)
@@ -418,7 +421,7 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 			return err
 		}
 	}
-	return x.startVM(ctx, *svc, a, t.Conf)
+	return x.startVM(cluster.WithOrders(ctx, cluster.Orders{Resumes: a.Resumes}), *svc, a, t.Conf)
 }
 
 // stop stops a VM through libvirt, or a <service> through its agents.

@@ -49,6 +49,8 @@ type (
 		Record     StartRecord
 		// Enables tells the node to set Done.Declined instead of overruling an edit of the VM's disks.
 		Enables bool `json:",omitempty"`
+		// Resumes is that field of cluster.Orders.
+		Resumes bool `json:",omitempty"`
 		// MayEject lets a VM start with an empty drive in the place of a deleted CD image.
 		MayEject bool `json:",omitempty"`
 		// InPlace, Devices and Sizes are those fields of cluster.Orders, for a <service>.
@@ -237,6 +239,8 @@ type FindQuery struct {
 	// ByProcess lets the node answer from its process table that a VM is off, if libvirtd does not respond.
 	// Unrecorded withdraws that if the node has UEFI variables or a TPM of the VM, because no VM record has them.
 	ByProcess, Unrecorded bool `json:",omitempty"`
+	// Saved asks for the saved memory of a VM whose record shows no run. With Added, earlier runs do not count.
+	Saved, Added bool `json:",omitempty"`
 }
 
 func (a Probe) Node() cluster.NodeID       { return a.On }

@@ -287,6 +287,8 @@ type FindResult struct {
 	Starting bool `json:",omitempty"`
 	// Emigrated is set if the VM's last run on the node ended with a migration that cmand did not make.
 	Emigrated bool `json:",omitempty"`
+	// Saved answers FindQuery.Saved.
+	Saved cluster.SavedMemory `json:",omitempty" since:"17"`
 	// DiskUser names an unmanaged guest on the node that has the VM's UUID or one of its disks.
 	DiskUser string `json:",omitempty"`
 	// DeviceUses lists what uses the file systems of a <service> that does not run on the node.

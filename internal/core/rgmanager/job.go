@@ -119,12 +119,14 @@ type job struct {
 	// Emigrated and DiskUser summarize those fields of the answers in the phase finding. See FindResult.
 	Emigrated bool   `json:",omitempty"`
 	DiskUser  string `json:",omitempty"`
+	// Saved summarizes FindResult.Saved.
+	Saved savedImage `json:",omitzero" since:"17"`
 	// DeviceUsers holds FindResult.DeviceUses by node, in the phase finding.
 	DeviceUsers map[cluster.NodeID][]cluster.DeviceUse `json:",omitempty"`
 
 	// postponed is set as the job ends, if it has found the VM busy.
 	postponed bool
-	// declined is set as the job ends, after Done.Declined.
+	// declined is set as the job ends, if a guard has refused it.
 	declined bool
 }
 
@@ -246,7 +248,8 @@ func (m *Manager) startNow(s *service) {
 	s.suspect(j.Node)
 	j.Phase = starting // the job keeps the start slot that it took in the phase finding
 	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry,
-		Enables: m.askedFor(s, enable, enableByDomain), Devices: s.Trials.Devices, Sizes: s.Trials.Sizes, MayEject: m.mayEject(s, j)})
+		Enables: m.askedFor(s, enable, enableByDomain), Devices: s.Trials.Devices, Sizes: s.Trials.Sizes, MayEject: m.mayEject(s, j),
+		Resumes: j.Saved == savedImage{j.Node, cluster.MemoryCurrent}})
 }
 
 // stopOn stops the service on node id as soon as a stop slot is free. Meanwhile the service is in state

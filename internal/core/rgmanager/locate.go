@@ -33,7 +33,7 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j.Phase = p
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.unseen(s, id) })
 	j.Awaiting, j.RunningOn, j.Unknown = ids, nil, nil
-	j.Emigrated, j.DiskUser, j.DeviceUsers = false, "", nil
+	j.Emigrated, j.DiskUser, j.DeviceUsers, j.Saved = false, "", nil, savedImage{}
 	for _, id := range []cluster.NodeID{j.Node, j.Target} {
 		if n := m.node(id); p == settling && n.isMember() && !m.hasReportedService(s, id) {
 			j.Unknown = j.Unknown.With(id) // the node would not receive the query
@@ -42,7 +42,7 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	op := m.opOf(s)
 	for _, id := range ids {
 		byProcess := m.mayJudgeByProcess(s, id)
-		m.find(id, FindQuery{op, s.name, m.soughtDevices(s), byProcess, byProcess && m.VMRecords[s.name].Version.IsZero()}, j.Retry)
+		m.find(id, FindQuery{op, s.name, m.soughtDevices(s), byProcess, byProcess && m.VMRecords[s.name].Version.IsZero(), m.seeksSaved(s), s.Added}, j.Retry)
 	}
 	if len(ids) == 0 {
 		m.laterFor(s, m.located)
@@ -138,6 +138,8 @@ func (m *Manager) located(s *service) {
 		j.Phase, j.TryOtherNodes, j.LastResort = "", true, false
 		m.freeSlot()
 		m.tryNextNode(s)
+	case j.Saved.On != 0:
+		m.startSaved(s)
 	default:
 		m.startInOrder(s)
 	}
@@ -247,6 +249,7 @@ func (m *Manager) found(ev Found) {
 		j.Awaiting = j.Awaiting.Without(ev.Node)
 		m.updateDefinition(s, ev.Node, seen.Definition)
 		m.noteOutsiders(s, ev.Node, seen)
+		m.noteSaved(s, savedImage{ev.Node, seen.Saved})
 		switch {
 		case seen.Error != "":
 			j.Unknown = j.Unknown.With(ev.Node)

@@ -9,6 +9,9 @@ import (
 // service is the state of one service (docs/dev/rhcs/rgmanager.md, "Objects and names"): what cluster.conf
 // says, what the administrator wants, what the nodes report, and the work in progress.
 type service struct {
+	// Added is set from the addition of a VM to cluster.conf until it runs.
+	Added bool `json:",omitempty" since:"17"`
+
 	configured
 	wanted
 	observed

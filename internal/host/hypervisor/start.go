@@ -32,7 +32,7 @@ const programInterval = 5 * time.Second
 //
 // Autostart is disabled for a persistent domain, so that libvirtd does not start it at boot outside
 // cluster control. A managed save image is discarded, because the VM may have run on another node since
-// the save.
+// the save, unless the context has cluster.Orders.Resumes.
 //
 // It is an error if a domain with the same name but a different UUID exists, running or not. If libvirtd
 // does not reply, Start retries until svc.VM.StartTimeout expires, whose default grows with the VM's memory.
@@ -200,6 +200,10 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 	if restored || err != nil {
 		return begun, err
 	}
+	create, resumes := h.create, cluster.OrdersOf(ctx).Resumes
+	if resumes {
+		create = resumeSaved
+	}
 	pending, err := retryCall(ctx, own, func(made bool) (bool, error) {
 		if made {
 			return true, nil
@@ -210,8 +214,11 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 		}
 		return m.Running, err
 	}, func(ctx context.Context, l *link) error {
-		return h.marked(own, l, svc.Name, func() error { return h.create(ctx, l, svc.Name, from) })
+		return h.marked(own, l, svc.Name, func() error { return create(ctx, l, svc.Name, from) })
 	})
+	if resumes && err == nil {
+		h.setClock(ctx, own, svc.Name)
+	}
 	run := h.run(own, svc.Name)
 	return err == nil || pending != nil || run.Starting || run.QEMU != 0, err
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Orders is what the cluster tells the agents about the start or stop of a <service>, or the hypervisor about
-// a migration. It passes through the resource tree in the context, because the calls of a stop were stored at the start.
+// a start or migration. It passes through the resource tree in the context, because the calls of a stop were stored at the start.
 type Orders struct {
 	// Devices has the identity that each device must have before it is mounted, by path.
 	Devices map[string]string
@@ -20,6 +20,8 @@ type Orders struct {
 	InPlace bool
 	// WithoutUplink lets a VM migrate to a node that lacks one of its uplinks, because it would otherwise restart there.
 	WithoutUplink bool
+	// Resumes starts a VM from its managed save image.
+	Resumes bool
 }
 
 type ordersKey struct{}

@@ -165,3 +165,6 @@ func (r Record) WithoutSlices() Record {
 	}
 	return r
 }
+
+// HasRun reports whether the record shows a run of the VM. That of a VM without a writable disk never does.
+func (r Record) HasRun() bool { return len(r.Disks) > 0 }
