@@ -42,6 +42,8 @@ func (m *Manager) ReportsDamage() bool { return m.protocol >= featureDamage }
 
 // dropProtocol17 clears the state that protocol 16 cannot represent.
 func (m *Manager) dropProtocol17() {
+	m.forgetRefusedLogins()
+	m.forgetSavedVMs()
 	for _, s := range m.Services {
 		s.Impairment.Discrepancy = cluster.Discrepancy{}
 	}
