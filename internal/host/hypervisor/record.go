@@ -101,7 +101,7 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 	if err != nil {
 		return local, nil, err
 	}
-	local = vmrecord.Local{Exists: true, Running: m.Running, Paused: m.State == "paused", Modified: lastEdit(m.Name)}
+	local = vmrecord.Local{Exists: true, Running: m.Running, Paused: m.State == "paused", Modified: lastEdit(m.Name), Saved: lastSave(m)}
 	if local.InTransition = m.InTransition(); local.InTransition {
 		return local, nil, nil
 	}

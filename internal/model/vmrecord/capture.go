@@ -50,6 +50,10 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	if err != nil || local.InTransition {
 		return nil, Soon, err
 	}
+	awaitsResume := local.Saved != 0 && !base.HasRun()
+	if awaitsResume { // the VM ran here until the save, so older definitions on other nodes must not win
+		local.Modified = max(local.Modified, local.Saved)
+	}
 	name, located := svc.FullName(), true
 	k.notePivots(svc, local, stored)
 	if movedOn := !role.Holder && !local.Running; movedOn {
@@ -81,6 +85,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		}
 	case role.Offered && !base.Version.IsZero():
 		err = k.offer(ctx, svc, local, base)
+	case awaitsResume: // removing the domain would delete its saved memory
 	case role.Quiet && !base.Version.IsZero() && !k.Store.holds(name, base.Version):
 		err = k.removeLeftovers(ctx, svc, local, base.Record)
 	}

@@ -46,6 +46,8 @@ type Local struct {
 	// Modified is when the domain was last edited, or the present time for a running VM, in
 	// Unix milliseconds; 0 if unknown.
 	Modified int64
+	// Saved is when libvirt saved the memory of the stopped domain, in Unix milliseconds, or 0.
+	Saved int64
 	// OtherName is the name of another domain that has the recorded UUID (that of `base` in Host.ReadState).
 	OtherName string
 	// Unreadable is the error from reading the UEFI variables or the TPM state. If it is set, the unreadable
