@@ -39,3 +39,8 @@ func serveDisks(i wire.Inspector, r *http.Request) (any, error) {
 //	> GET /v1/config/outline
 //	< 200 "<cluster name=\"alpha\" config_version=\"8\">..."
 func serveOutline(i wire.Inspector, r *http.Request) (any, error) { return i.Outline(r.Context()) }
+
+// serveWhatIf forecasts the cluster with only the nodes `up`.
+func serveWhatIf(i wire.Inspector, r *http.Request) (any, error) {
+	return i.WhatIf(r.Context(), r.URL.Query()["up"])
+}

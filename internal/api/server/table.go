@@ -40,6 +40,7 @@ func routes() []route {
 		{"POST", wire.HoldPath, wire.Operate, maxRequest, inspecting(serveHold)},
 		{"POST", wire.MoveDiskPath, wire.Configure, maxRequest, inspecting(serveMoveDisk)},
 		{"POST", wire.ManualStartPath, wire.Configure, maxRequest, inspecting(serveManualStart)},
+		{"GET", wire.WhatIfPath, wire.Operate, 0, inspecting(serveWhatIf)},
 		{"GET", wire.OutlinePath, wire.Inspect, 0, inspecting(serveOutline)},
 		{"GET", wire.UsagePath, wire.Inspect, 0, inspecting(serveUsage)},
 		{"GET", wire.ScreenshotPath, wire.Operate, 0, inspecting(serveScreenshot)},

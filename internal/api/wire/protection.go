@@ -10,6 +10,7 @@ import (
 // The request paths of an [Inspector].
 const (
 	ProtectionPath = "/v1/protection"
+	WhatIfPath     = "/v1/whatif"
 	DisksPath      = "/v1/disks"
 	OutlinePath    = "/v1/config/outline"
 )
@@ -19,6 +20,7 @@ type Inspector interface {
 	Protection(ctx context.Context) (cluster.Protection, error)
 	Disks(ctx context.Context, service string) ([]cluster.VMDisk, error)
 	Outline(ctx context.Context) (string, error)
+	WhatIf(ctx context.Context, up []string) (cluster.Forecast, error)
 }
 
 // Protection asks which services would not survive the failure of a node.
@@ -34,4 +36,9 @@ func (c *Client) Disks(ctx context.Context, service string) ([]cluster.VMDisk, e
 // Outline asks for the active cluster.conf, reduced to names and placement rules.
 func (c *Client) Outline(ctx context.Context) (string, error) {
 	return ask[string](ctx, c, "GET", OutlinePath, nil)
+}
+
+// WhatIf asks where the services would run if only the named nodes were online.
+func (c *Client) WhatIf(ctx context.Context, up []string) (cluster.Forecast, error) {
+	return ask[cluster.Forecast](ctx, c, "GET", WhatIfPath+"?"+url.Values{"up": up}.Encode(), nil)
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,13 +19,35 @@ const alarmInterval = 5 * time.Second
 type alarmFacts struct {
 	lasting   []string
 	linksDown []cluster.Link
+	fates     map[string]cluster.Fate // by service, after the pending fencings
 }
 
 func (f alarmFacts) addTo(st *cluster.Status) {
 	st.Lasting, st.LinksDown = append([]string{}, f.lasting...), f.linksDown
+	for i := range st.Services {
+		if s := &st.Services[i]; s.AwaitedNode != 0 && f.fates[s.Name].State != cluster.Started {
+			s.StrandedBy = f.fates[s.Name].Problem
+			s.Stranded, s.RestartsAt = s.StrandedBy != "", 0
+		}
+	}
 }
 
-// followAlarms samples the cluster links, and times the conditions that are alarms only if they last.
+// fatesAfterFencing returns alarmFacts.fates. It returns none if the forecast fails, so no restart is promised.
+func (d *Daemon) fatesAfterFencing(ctx context.Context, st cluster.Status) map[string]cluster.Fate {
+	if len(st.Fencing) == 0 {
+		return nil
+	}
+	fates := map[string]cluster.Fate{}
+	if m, deviceProblem, err := d.forecastInputs(ctx); err == nil && !m.AwaitsProbe() {
+		then, _ := m.WhatIf(slices.DeleteFunc(m.Online(), m.MustBeFenced), deviceProblem)
+		for _, fate := range then.Fates {
+			fates[fate.Service] = fate
+		}
+	}
+	return fates
+}
+
+// followAlarms samples the cluster links and the forecast, and times the conditions that are alarms only if they last.
 func (d *Daemon) followAlarms(ctx context.Context) {
 	var ages alarm.Ages
 	for wait.Sleep(ctx, alarmInterval) == nil {
@@ -34,9 +57,9 @@ func (d *Daemon) followAlarms(ctx context.Context) {
 			return
 		}
 		st.LinksDown = d.linksDown(ctx, c, st)
-		now := alarmFacts{ages.Update(st, time.Now()), st.LinksDown}
+		now := alarmFacts{ages.Update(st, time.Now()), st.LinksDown, d.fatesAfterFencing(ctx, st)}
 		d.query(ctx, func() {
-			if !slices.Equal(now.lasting, d.alarms.lasting) || !slices.Equal(now.linksDown, d.alarms.linksDown) {
+			if !slices.Equal(now.lasting, d.alarms.lasting) || !slices.Equal(now.linksDown, d.alarms.linksDown) || !maps.Equal(now.fates, d.alarms.fates) {
 				d.alarms = now
 				d.statusChanged()
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/wiring"
 )
@@ -40,15 +41,40 @@ func (d *Daemon) Protection(ctx context.Context) (report cluster.Protection, err
 	return cache.report, err
 }
 
-func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
-	deviceProblem := ""
-	m, err := d.managerCopy(ctx, func() {
+// forecastInputs returns a copy of a quorate manager, and why the quorum device is unreliable.
+func (d *Daemon) forecastInputs(ctx context.Context) (m *rgmanager.Manager, deviceProblem string, err error) {
+	m, err = d.managerCopy(ctx, func() {
 		if d.device != nil && !d.device.Voting {
 			deviceProblem = cmp.Or(d.device.Problem, "it casts no vote")
 		}
 	})
 	if err != nil || m == nil || !m.Quorate {
-		return cluster.Protection{}, cmp.Or[error](err, &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()})
+		return nil, "", cmp.Or[error](err, &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()})
+	}
+	return m, deviceProblem, nil
+}
+
+// WhatIf implements wire.Inspector.
+func (d *Daemon) WhatIf(ctx context.Context, up []string) (cluster.Forecast, error) {
+	m, deviceProblem, err := d.forecastInputs(ctx)
+	if err != nil {
+		return cluster.Forecast{}, err
+	}
+	var ids cluster.NodeIDs
+	for _, name := range up {
+		n := m.Conf().NodeByName(name)
+		if n == nil {
+			return cluster.Forecast{}, &wire.Refusal{Code: wire.UnknownNode, Message: "node " + name + " is not in cluster.conf"}
+		}
+		ids = ids.With(n.ID)
+	}
+	return m.WhatIf(ids, deviceProblem)
+}
+
+func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
+	m, deviceProblem, err := d.forecastInputs(ctx)
+	if err != nil {
+		return cluster.Protection{}, err
 	}
 	report, err := m.Protection(deviceProblem)
 	wiring.Results(m.Audits()).Complete(m.Conf(), &report)

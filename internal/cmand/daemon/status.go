@@ -26,13 +26,13 @@ func (d *Daemon) status() cluster.Status {
 	if m := d.core.Manager(); m != nil {
 		st := m.Status(d.self)
 		st.Device, st.Manager.MixedReleases = d.device, d.mixedReleases()
-		d.alarms.addTo(&st)
 		listNestedVMs(st.Services, m.Conf())
 		if !st.Quorate && d.core.Disarmed() {
 			st.Manager.Maintenance = cluster.InMaintenance
 		}
 		d.core.SetAge(&st, time.Now())
 		d.core.ExplainWaits(&st, time.Now())
+		d.alarms.addTo(&st)
 		return st
 	}
 	c, v := d.conf(), d.core.View()

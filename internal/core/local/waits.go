@@ -48,7 +48,7 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 		for _, id := range m.MayRunOn(s.Name) {
 			times = append(times, fencedAt[id])
 		}
-		if certain := len(times) > 0 && !slices.Contains(times, 0); certain && s.Incident != nil && !s.Stranded {
+		if certain := len(times) > 0 && !slices.Contains(times, 0); certain && s.Incident != nil {
 			st.Services[i].RestartsAt = slices.Max(times)
 		}
 	}
@@ -69,15 +69,24 @@ func (c *Core) explainFencing(f *cluster.Fencing, now time.Time) {
 	}
 	f.Waiting = w.Why
 	if m.WatchdogFences(f.Node) {
-		w.FencedAt = w.Until
+		w.FencedAt, w.AtLatest = w.Until, v.wait.Cause == fencewait.MayRejoin || v.wait.Cause == fencewait.MayBeBooting
+	}
+	if w.FencedAt != 0 && c.Conf().HasWitness() { // the witness can prove earlier that the watchdog has acted
+		proven := v.at.Add(c.Conf().WatchdogWait() + 2*time.Second) // with its next read
+		delayed := !m.Spares(f.Node) && v.waitAt.Add(v.wait.For).After(proven)
+		if delayed || now.After(proven) {
+			w.AtLatest = true
+		} else {
+			w.FencedAt = min(w.FencedAt, proven.Unix())
+		}
 	}
 	powerOffFollows := v.wait.Grace > 0 && v.wait.Cause != fencewait.LoginRejected
 	if at := v.waitAt.Add(v.wait.Grace); powerOffFollows && at.Before(v.deadline()) {
-		w.FencedAt = future(at)
+		w.FencedAt, w.AtLatest = future(at), false
 		f.Waiting += ", and it is fenced at " + clockTime(at) + " if it stays silent"
 	}
 	if w.Until != 0 {
-		f.Waiting += "; the cluster waits until about " + cluster.Clock(w.Until)
+		f.Waiting += "; the wait ends by " + cluster.Clock(w.Until)
 	}
 	if w.Alive || v.wait.Cause == fencewait.Unanswered {
 		until := c.peerKeepsUntil(f.Node)

@@ -306,7 +306,11 @@ func BenchmarkPlacement(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.StartTimer()
-			t.m.assumeFenced(32)
+			t.m.node(32).Online = false
+			t.m.setNodeState(32, unknown)
+			t.m.abandonNode(32)
+			t.m.confirmDown(32)
+			t.m.finishStep()
 			b.StopTimer()
 			began := time.Now()
 			t.take(t.m.actions)

@@ -59,9 +59,10 @@ type dryRun struct {
 	request        Request
 	predictFailure func(Action) string // if nil, only reported problems cause failures
 	// facts holds the nodes' answers in the dry run of a rolling reboot. Without them, such a reboot does not advance.
-	facts map[cluster.NodeID]cluster.RebootFacts
-	todo  []Action
-	reply *Reply
+	facts   map[cluster.NodeID]cluster.RebootFacts
+	todo    []Action
+	reply   *Reply
+	entries []cluster.Entry // the simulated history
 	// stopWarnings holds, by service, what its stop would cost.
 	stopWarnings map[string]string
 }
@@ -156,6 +157,7 @@ func (t *dryRun) take(actions []Action) {
 				t.reply = &a
 			}
 		case History:
+			t.entries = append(t.entries, a.Entry)
 			if a.Entry.What == cluster.EntryWait {
 				t.Steps = append(t.Steps, a.Entry.Service+" "+a.Entry.Reason)
 			}

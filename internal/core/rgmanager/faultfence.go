@@ -131,7 +131,7 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 	if m.conf.HasWitness() && m.quorateAlone(m.ready().Without(id)) {
 		deviceProblem = ""
 	}
-	if why := cmp.Or(m.quorumRisk(id, deviceProblem), m.fencingRisk(id)); why != "" {
+	if why := cmp.Or(m.quorumRisk(deviceProblem, id), m.fencingRisk(id)); why != "" {
 		return why
 	}
 	if i := slices.IndexFunc(m.node(id).Size.Unmanaged, func(g cluster.Guest) bool { return g.Running }); i >= 0 {

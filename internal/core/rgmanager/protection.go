@@ -25,12 +25,10 @@ func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 			report.Defects = append(report.Defects, cluster.Defect{Node: m.nodeName(id), Kind: cluster.DefectStoragePath, Text: text})
 		}
 	}
-	t, err := m.forecast()
+	t, err := m.settled()
 	if err != nil {
 		return report, err
 	}
-	t.underWay()
-	t.run()
 	m = t.m
 	var examined []*service
 	for _, s := range m.ranked {
@@ -78,7 +76,7 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem st
 		add(cluster.RiskSuspended, "maintenance mode suspends recovery", own...)
 		return risks, nil
 	}
-	if cause := m.quorumRisk(id, deviceProblem); cause != "" {
+	if cause := m.quorumRisk(deviceProblem, id); cause != "" {
 		add(cluster.RiskQuorum, cause, examined...)
 		return risks, nil
 	}
@@ -89,33 +87,28 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem st
 	if err != nil {
 		return nil, err
 	}
-	t.m.assumeFenced(id)
-	t.take(t.m.actions)
-	t.run()
-	t.retryUnplaced()
-	for _, before := range examined {
-		s := t.m.Services[before.name]
-		switch kind, defect := m.defect(before, before.Owner, s.Owner); {
-		case s.State != cluster.Started:
-			kind, cause := t.m.whyLost(s)
+	t.lose(cluster.NodeIDs{id}, nil)
+	for _, s := range examined {
+		if kind, cause := m.riskAfter(t, s); kind != "" {
 			add(kind, cause, s)
-		case s.Owner == before.Owner:
-		case defect != "":
-			add(kind, defect, s)
-		case t.m.lacksMemory(s, s.Owner):
-			add(cluster.RiskOvercommit, t.m.shortfall(s, s.Owner).String(), s)
 		}
 	}
 	return risks, nil
 }
 
-// assumeFenced simulates a step in which a node is lost and successfully fenced.
-func (m *Manager) assumeFenced(id cluster.NodeID) {
-	m.node(id).Online = false
-	m.setNodeState(id, unknown)
-	m.abandonNode(id)
-	m.confirmDown(id)
-	m.finishStep()
+// riskAfter returns why a service would not work after a simulated failure. Both results are empty if it would.
+func (m *Manager) riskAfter(t *dryRun, before *service) (cluster.RiskKind, string) {
+	s := t.m.Services[before.name]
+	switch kind, defect := m.defect(before, before.Owner, s.Owner); {
+	case s.State != cluster.Started:
+		return t.m.whyLost(s)
+	case s.Owner == before.Owner:
+	case defect != "":
+		return kind, defect
+	case t.m.lacksMemory(s, s.Owner):
+		return cluster.RiskOvercommit, t.m.shortfall(s, s.Owner).String()
+	}
+	return "", ""
 }
 
 // retryUnplaced expires the back-off of the VMs for which no node was found. A later step of the recovery,
@@ -129,10 +122,10 @@ func (t *dryRun) retryUnplaced() {
 	}
 }
 
-// quorumRisk returns why the other nodes would have no quorum if node id failed, or "" if they would keep it.
-func (m *Manager) quorumRisk(id cluster.NodeID, deviceProblem string) string {
+// quorumRisk returns why the other nodes would have no quorum if some nodes failed, or "" if they would keep it.
+func (m *Manager) quorumRisk(deviceProblem string, lost ...cluster.NodeID) string {
 	ring := m.nodesWhere(func(n *node) bool { return n.Online })
-	rest := ring.Without(id)
+	rest := slices.DeleteFunc(slices.Clone(ring), cluster.NodeIDs(lost).Has)
 	if len(rest) == 0 {
 		return "no other node is online"
 	}

@@ -130,16 +130,6 @@ func (m *Manager) awaitedVictim(s *service) cluster.NodeID {
 	return s.MayRun[0]
 }
 
-// lacksTarget reports whether a service waits for a fencing, after which no member could start it.
-func (m *Manager) lacksTarget(s *service, online cluster.NodeIDs) bool {
-	if s.Owner != 0 || !slices.ContainsFunc(s.MayRun, m.MustBeFenced) {
-		return false
-	}
-	online = m.withReserve(online)
-	takes := func(id cluster.NodeID) bool { return m.startObstacle(s, id) == "" && m.fit(s, id, online).Allowed() }
-	return m.Locked || !slices.ContainsFunc(online, takes)
-}
-
 // stopsWithNode reports whether the failure of a node stops a service through its dependencies.
 func (m *Manager) stopsWithNode(s *service, id cluster.NodeID) bool {
 	for range m.dependent { // limit the iterations, because dependencies may form a cycle

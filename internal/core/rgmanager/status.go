@@ -80,7 +80,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		}
 		svc.Unready = s.overdue()
 		if svc.Incident != nil {
-			svc.AwaitedNode, svc.Stranded = m.awaitedVictim(s), m.lacksTarget(s, online)
+			svc.AwaitedNode = m.awaitedVictim(s)
 			svc.Discrepancy = s.Impairment.Discrepancy.Kind
 		}
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry

@@ -107,3 +107,18 @@ func Abbreviate(names []string) string {
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
+
+// Forecast is the cluster after some nodes have failed or joined.
+type Forecast struct {
+	Quorate bool    `json:"quorate"`
+	Fates   []Fate  `json:"services,omitempty"`
+	Steps   []Entry `json:"steps,omitempty"` // their times have no meaning
+}
+
+// Fate is one service in a Forecast.
+type Fate struct {
+	Service string `json:"name"`
+	State   State  `json:"state"`
+	Owner   NodeID `json:"owner"`
+	Problem string `json:"problem,omitempty"` // why it would not run, or not correctly
+}

@@ -185,8 +185,9 @@ type Service struct {
 	// RestartsAt is when the fencing that the service waits for is expected to end, in seconds since the epoch. It is 0 if
 	// that is uncertain, or if the service is Stranded.
 	RestartsAt int64 `json:"restarts_at,omitempty"`
-	// Stranded is set if the service waits for a fencing, and no member could start it afterwards.
-	Stranded bool `json:"stranded,omitempty"`
+	// Stranded is set if the service waits for a fencing, and will not restart afterwards. StrandedBy says why.
+	Stranded   bool   `json:"stranded,omitempty"`
+	StrandedBy string `json:"stranded_by,omitempty"`
 	// FaultFencing is set while fault_fencing is about to fence the service's node because of it.
 	FaultFencing *FaultFencing `json:"fault_fencing,omitempty"`
 	// Size is the memory and CPU count of the VM, or the total of all VMs inside the service.
@@ -257,6 +258,7 @@ type FencingWait struct {
 	Until  int64  `json:"until,omitempty"` // the latest end of the wait
 	// FencedAt is when the node is fenced if nothing changes. It is 0 unless a watchdog or a responding device can do that.
 	FencedAt int64 `json:"fenced_at,omitempty"`
+	AtLatest bool  `json:"at_latest,omitempty"` // FencedAt is an upper limit
 	// KeptUntil is when the node ends its services if it is running, but stays cut off.
 	KeptUntil int64 `json:"kept_until,omitempty"`
 	Ended     bool  `json:"ended,omitempty"` // that time has passed

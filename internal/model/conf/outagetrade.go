@@ -15,14 +15,17 @@ const ChangeOutageTimeout = "ccs --change rm outage_timeout=SECONDS"
 // WatchdogFailover returns the time from a node's loss of power until fence_watchdog succeeds, if its watchdog device
 // has the configured timeout.
 func (c *Config) WatchdogFailover() time.Duration {
-	t := timing.Derive(c.Timing())
-	detected := c.Totem.Token + t.Consensus
+	return c.Totem.Token + timing.Derive(c.Timing()).Consensus + c.WatchdogWait()
+}
+
+// WatchdogWait is the part of WatchdogFailover that follows the detection of the loss.
+func (c *Config) WatchdogWait() time.Duration {
 	reset := timing.ResetTime(timing.DeviceTimeout)
-	wait := t.Watchdog + reset
+	wait := timing.Derive(c.Timing()).Watchdog + reset
 	if c.HasWitness() {
 		wait = min(wait, timing.Ended(c.QuorumDisk.RingLease, timing.ResetTime(c.WatchdogTimeout)))
 	}
-	return detected + max(wait, timing.OutageWait(c.Outage().Limit, reset), c.FenceDaemon.PostFailDelay)
+	return max(wait, timing.OutageWait(c.Outage().Limit, reset), c.FenceDaemon.PostFailDelay)
 }
 
 // Grace returns how long a lost node with power must be silent before it is fenced, if outage_timeout is set.

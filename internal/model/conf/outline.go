@@ -10,7 +10,7 @@ const outlineAttributes = "name ref address agent label config_version nodeid vo
 	"anti_affinity anti_affinity_strict fault_timeout fault_fencing failback_delay __independent_subtree SID InstanceName"
 
 // Outline returns the file reduced to its elements and the outlineAttributes, without comments or text.
-// That is enough to show resource trees and to simulate a failover.
+// That is enough to show resource trees.
 func (d *Document) Outline() (string, error) {
 	out := etree.NewDocument()
 	copyOutline(&out.Element, d.root())

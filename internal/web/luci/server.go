@@ -44,14 +44,13 @@ type site struct {
 	now      func() time.Time
 	bodyTime time.Duration // timeout for reading a request
 
-	playing chan struct{} // allows one simulation at a time, because each uses a full core
 	streams atomic.Int32
 	tasks   sync.WaitGroup
 	ending  context.Context // context of the process, for tasks that outlive their requests
 }
 
 func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.Context, string, string, string) (string, account, error)) *site {
-	return &site{open: open, feed: f, log: log, now: time.Now, bodyTime: 30 * time.Second, ending: ctx, playing: make(chan struct{}, 1),
+	return &site{open: open, feed: f, log: log, now: time.Now, bodyTime: 30 * time.Second, ending: ctx,
 		sessions: sessions{all: map[string]*session{}, now: time.Now},
 		delays:   delays{failed: map[string]*failures{}, now: time.Now}}
 }

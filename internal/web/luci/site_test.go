@@ -339,3 +339,7 @@ func links(text string) []string {
 func (f *fake) ConfigHistory(context.Context) ([]wire.ConfigEntry, error) {
 	return []wire.ConfigEntry{{Version: 5, Since: 1}, {Version: 7, Since: 1262304000}}, nil
 }
+
+func (f *fake) WhatIf(context.Context, []string) (cluster.Forecast, error) {
+	return cluster.Forecast{Quorate: true, Fates: []cluster.Fate{{Service: name("vm:web"), State: cluster.Stopped, Problem: name("no disk")}}}, nil
+}

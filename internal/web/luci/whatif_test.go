@@ -5,28 +5,42 @@ import (
 	"strings"
 	"testing"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/daemontest"
 )
 
 func TestWhatIf(t *testing.T) {
-	l := start(t)
-	b := l.as(t, "operate")
-	l.setStatus(t, cluster.Status{Quorate: true, Local: 1, Cluster: cluster.Info{Name: name("alpha")},
-		Members:  []cluster.Member{{Name: "node1", ID: 1, Configured: true, Online: true}, {Name: "node2", ID: 2, Configured: true, Online: true}, {Name: "node3", ID: 3, Configured: true}},
-		Services: []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 2, LastTransition: 1262304000}, {Name: "vm:db", State: cluster.Started, Owner: 2, LastTransition: 1262304000, Restarts: 1}}})
-	if _, text := b.get("/whatif"); strings.Count(text, " checked>") != 2 {
-		t.Errorf("at first the nodes that are up are marked:\n%s", text)
+	c, nodes := daemontest.New(t, 2), ""
+	for id := 1; id <= 3; id++ {
+		nodes += fmt.Sprintf(`<clusternode name="node%d" nodeid="%[1]d"><fence><method name="m"><device name="d"/></method></fence></clusternode>`, id)
 	}
-	for path, want := range map[string][]string{
-		"/whatif?asked=1&up=node1&up=node3":          {"started on node2", "started on node1", "fence node2, from node1", "start vm:web on node1", "start vm:db on node"},
-		"/whatif?asked=1&up=node1&up=node2&up=node3": {"unchanged", "<p>No changes.</p>"},
-		"/whatif?asked=1&up=node1":                   {"Quorum would be lost"},
-	} {
-		if status, text := b.get(path); status != 200 || !containsAll(text, want) || l.take() != "" {
-			t.Errorf("%s: %d, want %q\n%s", path, status, want, text)
+	c.World.Define("a", 1)
+	c.Write(`<cluster name="c" config_version="1"><clusternodes>`+nodes+`</clusternodes><fencedevices><fencedevice name="d" agent="fence_x"/></fencedevices>
+<rm><failoverdomains><failoverdomain name="pair" ordered="1"><failoverdomainnode name="node2" priority="1"/><failoverdomainnode name="node3" priority="2"/>
+</failoverdomain></failoverdomains><vm name="a" domain="pair"/></rm></cluster>`, 1, 2, 3)
+	c.Start(1, 2, 3)
+	b := inFrontOf(t, c, wire.Operate).as(t, "operator")
+	waitFor(t, func() bool {
+		_, text := b.get("/whatif?asked=1")
+		return strings.Contains(text, "<td>started on node2")
+	})
+	shows := func(query string, status int, want ...string) {
+		t.Helper()
+		if got, text := b.get("/whatif?" + query); got != status || !containsAll(text, want) {
+			t.Errorf("%s: %d; want %d and %q in\n%s", query, got, status, want, text)
 		}
 	}
-	if status, _ := l.as(t, "look").get("/whatif"); status != 403 {
+	shows("", 200, `"node1" checked`, `"node3" checked`)
+	shows("asked=1&up=node1&up=node3", 200, "started on node3", "fence node2", "start vm:a on node3: ", "pair")
+	shows("asked=1&up=node1&up=node2&up=node3", 200, "unchanged", "start or move no service")
+	shows("asked=1&up=node2", 200, "Quorum would be lost", ">stopped<")
+	shows("asked=1&up=node4", 409, "node4 is not in cluster.conf")
+	if _, err := c.Node(1).Act(t.Context(), wire.Action{Verb: cluster.MaintenanceOn}); err != nil {
+		t.Fatal(err)
+	}
+	shows("asked=1&up=node1&up=node3", 200, ">recoverable<", "start or move no service")
+	if status, _ := start(t).as(t, "look").get("/whatif"); status != 403 {
 		t.Errorf("a viewer gets %d", status)
 	}
 }
@@ -38,28 +52,4 @@ func containsAll(text string, want []string) bool {
 		}
 	}
 	return true
-}
-
-func BenchmarkWhatIf(b *testing.B) {
-	now := large().Status
-	var config strings.Builder
-	config.WriteString(`<cluster name="alpha" config_version="1"><clusternodes>`)
-	var up []string
-	for i, m := range now.Members {
-		now.Members[i].Configured = true
-		fmt.Fprintf(&config, `<clusternode name="%s" nodeid="%d"/>`, m.Name, m.ID)
-		if i > 0 {
-			up = append(up, m.Name)
-		}
-	}
-	config.WriteString(`</clusternodes><rm>`)
-	for _, s := range now.Services {
-		fmt.Fprintf(&config, `<vm name="%s"/>`, strings.TrimPrefix(s.Name, "vm:"))
-	}
-	config.WriteString(`</rm></cluster>`)
-	for b.Loop() {
-		if _, steps, err := play(config.String(), now, up); err != nil || len(steps) < 60 {
-			b.Fatal(len(steps), err)
-		}
-	}
 }

@@ -49,3 +49,7 @@ func TestLoadMetrics(t *testing.T) {
 		}
 	}
 }
+
+func (f *fake) WhatIf(context.Context, []string) (cluster.Forecast, error) {
+	return cluster.Forecast{}, nil
+}

@@ -1,0 +1,80 @@
+package rgmanager
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// lose answers what happens if some nodes fail, for Protection and WhatIf. All but the `unfenced` ones are
+// fenced. A rebalance reads the protection report, so a change of the result needs a protocol feature.
+func (t *dryRun) lose(lost, unfenced cluster.NodeIDs) {
+	t.m.actions, t.m.finds, t.m.activeSet, t.m.placed, t.m.slotUse = nil, nil, nil, nil, nil
+	for _, id := range lost {
+		t.m.node(id).Online = false
+		t.m.setNodeState(id, unknown)
+		t.m.abandonNode(id)
+	}
+	for _, id := range slices.DeleteFunc(lost, unfenced.Has) {
+		t.m.addEntry(cluster.Entry{What: cluster.EntryFence, To: id})
+		t.m.confirmDown(id)
+	}
+	t.m.finishStep()
+	t.take(t.m.actions)
+	t.run()
+	t.retryUnplaced()
+}
+
+// settled returns a forecast in which the operations in progress have ended.
+func (m *Manager) settled() (*dryRun, error) {
+	t, err := m.forecast()
+	if err == nil {
+		t.underWay()
+		t.run()
+	}
+	return t, err
+}
+
+// WhatIf forecasts the cluster after the offline nodes among `up` have joined, all other nodes have failed, and
+// the pending fencings have succeeded.
+func (m *Manager) WhatIf(up cluster.NodeIDs, deviceProblem string) (f cluster.Forecast, _ error) {
+	t, err := m.settled()
+	if err != nil {
+		return f, err
+	}
+	t.join(filter(up, func(id cluster.NodeID) bool { return !m.node(id).Online }))
+	lost := slices.DeleteFunc(m.nodesWhere(func(n *node) bool { return n.Online || n.victim() }), up.Has)
+	f.Quorate = t.m.quorumRisk(deviceProblem, lost...) == ""
+	unfenced := filter(lost, func(id cluster.NodeID) bool {
+		return !f.Quorate || m.inMaintenance() || !m.node(id).victim() && m.fencingRisk(id) != ""
+	})
+	t.lose(lost, unfenced)
+	for _, s := range t.m.order {
+		fate := cluster.Fate{Service: s.name, State: s.State, Owner: s.Owner}
+		switch blocker := slices.IndexFunc(s.MayRun, unfenced.Has); {
+		case !m.shouldRun(m.Services[s.name]) || s.State == cluster.Failed:
+		case !f.Quorate && !m.inMaintenance():
+			fate.State, fate.Owner = cluster.Stopped, 0
+		case blocker >= 0 && !m.inMaintenance():
+			fate.Problem = m.fencingRisk(s.MayRun[blocker])
+		default:
+			_, fate.Problem = m.riskAfter(t, m.Services[s.name])
+		}
+		f.Fates = append(f.Fates, fate)
+	}
+	f.Steps = t.entries
+	return f, nil
+}
+
+// join simulates the return of nodes, and the end of their failback_delay.
+func (t *dryRun) join(ids cluster.NodeIDs) {
+	for _, id := range ids {
+		view := View{Ring: t.m.Ring, Online: t.m.online().With(id), Quorate: true, Members: []Member{{Node: id, Unfenced: true}}}
+		for _, other := range t.m.nodesWhere((*node).isMember) {
+			view.Members = append(view.Members, t.m.Member(other))
+		}
+		t.m.node(id).Failed = false
+		t.step(view)
+	}
+	t.run()
+}
