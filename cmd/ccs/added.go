@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -62,7 +62,7 @@ func (c *command) reportAdded(ctx context.Context) {
 		c.hint("Cannot tell whether the cluster protects %s: %s. Run clustat.", names, wire.SystemError(err))
 		return
 	}
-	fmt.Fprint(c.stderr, c.added.alarms(facts))
+	fmt.Fprint(c.stderr, c.added.alarms(facts, getopt.Width(c.stderr)))
 	if c.added.starts(facts.Status) {
 		c.hint("The start has not ended yet. Run clustat later for the alarms.")
 	}
@@ -97,13 +97,12 @@ func (a addition) awaitChecks(ctx context.Context) (f alarm.Facts, err error) {
 }
 
 // alarms returns the alarms of the added services in the format of clustat.
-func (a addition) alarms(f alarm.Facts) (text string) {
+func (a addition) alarms(f alarm.Facts, width int) (text string) {
 	for _, found := range alarm.WithConsequences(f) {
 		if !a.has(found.Service) && !slices.ContainsFunc(found.Affects, a.has) {
 			continue
 		}
-		level := found.Severity.String()
-		text += fmt.Sprintf("%s%s: %s.\n%s", strings.ToUpper(level[:1]), level[1:], found.Text, found.Advice())
+		text += found.Describe(width)
 	}
 	return text
 }

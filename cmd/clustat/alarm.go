@@ -34,7 +34,7 @@ func (c *command) withReport(f alarm.Facts) alarm.Facts {
 }
 
 // alarmList returns the selected alarms, the worst first. Indented lines say what to do.
-func alarmList(f alarm.Facts, opts options) string {
+func alarmList(f alarm.Facts, opts options, width int) string {
 	st := &f.Status
 	all := slices.DeleteFunc(alarm.WithConsequences(f), func(a alarm.Alarm) bool { return !opts.selectsAlarm(st, a) })
 	total, seen := map[alarm.Code]int{}, map[alarm.Code]int{}
@@ -42,7 +42,7 @@ func alarmList(f alarm.Facts, opts options) string {
 		total[a.Code]++
 	}
 	var b strings.Builder
-	advised := ""
+	var advised []alarm.Line
 	for _, a := range all {
 		seen[a.Code]++
 		if more := total[a.Code] - maxAlike; more > 1 && seen[a.Code] > maxAlike {
@@ -51,17 +51,12 @@ func alarmList(f alarm.Facts, opts options) string {
 			}
 			continue
 		}
-		level := a.Severity.String()
-		fmt.Fprintf(&b, "%s%s: %s.\n", strings.ToUpper(level[:1]), level[1:], a.Text)
-		for _, detail := range details(st, a) {
-			if detail = strings.TrimSuffix(detail, "."); !strings.Contains(b.String(), detail) {
-				fmt.Fprintf(&b, "  %s.\n", detail)
-			}
+		lines := a.Lines()
+		planned := a.Planned() && (st.Reboot.Open() || st.Manager.Stopping) // the line about the plan explains it
+		if advice := a.Advice(); !planned && !slices.Equal(advice, advised) {
+			lines, advised = slices.Concat(lines, advice), advice
 		}
-		if text := advice(st, a); text != advised {
-			b.WriteString(text)
-			advised = text
-		}
+		b.WriteString(alarm.Format(a.Severity.Label(), lines, width))
 	}
 	return b.String()
 }
@@ -88,26 +83,4 @@ func fencingOf(st *cluster.Status, a alarm.Alarm) *cluster.Fencing {
 		return nil
 	}
 	return &st.Fencing[i]
-}
-
-// details returns the causes of a wait that the text of its alarm may lack. Some may be empty.
-func details(st *cluster.Status, a alarm.Alarm) []string {
-	if f := fencingOf(st, a); f != nil {
-		return []string{f.Cause()}
-	}
-	if a.Code == alarm.NoQuorum || a.Code == alarm.NoMessages {
-		return []string{st.Waiting, st.Member(st.Local).Problem}
-	}
-	return nil
-}
-
-// advice returns the lines that say what to do about an alarm.
-func advice(st *cluster.Status, a alarm.Alarm) string {
-	if a.Planned() && (st.Reboot.Open() || st.Manager.Stopping) {
-		return "" // the line about the plan explains it
-	}
-	if f := fencingOf(st, a); f != nil && f.Running {
-		a.Action = "" // the node must stay on, and fence_ack_manual is refused
-	}
-	return a.Advice()
 }

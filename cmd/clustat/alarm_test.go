@@ -31,7 +31,7 @@ func TestTerminalShowsEveryAlarm(t *testing.T) {
 			return // RHCS has its own message
 		}
 		for _, args := range [][]string{nil, {"--watch"}} {
-			if got := screen(t, f, args...); strings.Count(got, a.Text) != 1 || !strings.Contains(got, a.Action) || !strings.Contains(got, a.Command) {
+			if got := screen(t, f, args...); strings.Count(got, a.Describe(80)) != 1 {
 				t.Errorf("clustat %s should show %q once, with advice:\n%s", args, a.Text, got)
 			}
 		}
@@ -56,7 +56,7 @@ func TestAlarmListIsOnlyForTheTextOnATerminal(t *testing.T) {
 }
 
 func TestAlarmList(t *testing.T) {
-	const countdown = "the cluster waits until about 12:03:34; if the node is off, fence_ack_manual n2 ends the wait"
+	const countdown = "The wait ends by 12:03:34"
 	pulledCord := func(st *cluster.Status) {
 		st.Members[1].Online, st.Members[1].Manager = false, false
 		st.Fencing = []cluster.Fencing{{Node: 2, Waiting: countdown, Tried: []cluster.Attempt{{Device: "bmc2", Error: "ERROR: Failed: Unable to obtain correct plug status"}}}}
@@ -87,7 +87,7 @@ func TestAlarmList(t *testing.T) {
 		}, "", []string{"n2 runs"}, "fence_ack_manual"},
 		"no quorum": {func(st *cluster.Status) {
 			st.Quorate, st.Waiting, st.Members[0].Problem = false, countdown, "its disk is full"
-		}, "", []string{countdown, "its disk is full"}, "defect"},
+		}, "", []string{countdown, "Its disk is full"}, "defect"},
 		"no new membership":      {func(st *cluster.Status) { st.Manager.ServiceRefusal, st.Waiting = cluster.TryAgain, countdown }, "", []string{"no cluster messages", countdown}, "no quorum"},
 		"start order":            {func(st *cluster.Status) { st.Services[0].WaitsFor = []string{"vm:db"} }, "", []string{"n1 has a defect", "vm:a waits for vm:db"}, "Critical"},
 		"planned stop of a node": {func(st *cluster.Status) { st.Manager.Stopping, st.Members[1].Online = true, false }, "", []string{"n2 is offline", cluster.StoppingNotice}, "Check its power"},

@@ -15,7 +15,7 @@ func TestCapacityIsShown(t *testing.T) {
 		Violations: []cluster.Violation{{Group: "dns", Node: 1, Services: []string{"vm:a", "vm:b"}}}}
 	var out strings.Builder
 	renderJSON(&out, st, options{})
-	out.WriteString(alarmList(alarm.Facts{Status: st}, options{}))
+	out.WriteString(alarmList(alarm.Facts{Status: st}, options{}, 200))
 	for _, want := range []string{`"usable_mib": 100`, `"memory_mib": 200`, `"group": "dns"`, "vm:db is down: no room.", "vm:a and vm:b run on n1"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("missing %s in\n%s", want, &out)

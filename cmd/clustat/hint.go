@@ -40,7 +40,7 @@ func (c *command) resolveNames(st cluster.Status, in *invocation) {
 // explain returns what follows the table on a terminal: the alarms, and then what is no fault.
 func (c *command) explain(f alarm.Facts, opts options) string {
 	st := f.Status
-	text := alarmList(c.withReport(f), opts) + waitHint(st, opts) + c.offHint(st, opts) + planHint(st)
+	text := alarmList(c.withReport(f), opts, openTerminal(c.stderr).columns) + waitHint(st, opts) + c.offHint(st, opts) + planHint(st)
 	if text == "" {
 		return ""
 	}

@@ -94,7 +94,7 @@ func TestEveryAlarm(t *testing.T) {
 			}
 			m.show(f, a.Delay)
 			if a.Severity != alarm.Notice {
-				m.want(line+"raised", a.Text, a.Action, "Cluster pair, ")
+				m.want(line+"raised", a.Describe(mailWidth), "Cluster pair, ")
 				if openAtStart {
 					m.restart()
 				}

@@ -16,7 +16,8 @@ import (
 const (
 	timeLayout = "2006-01-02 15:04:05 MST"
 	// maxText keeps a text, and its copy in ALERT_JSON, below the kernel's limit for a variable.
-	maxText = 20_000
+	maxText   = 20_000
+	mailWidth = 78
 )
 
 // alarmVariables returns the variables of an alarm's beginning or end, without those of the event that carries it.
@@ -39,7 +40,36 @@ func alarmEvent(c alarm.Change, st cluster.Status) event {
 		ev.text = "now also " + cluster.Abbreviate(c.Further) + " - " + c.Text
 	}
 	ev.environment["STATE"], ev.environment["NODE"], ev.environment["SERVICE"] = ev.environment["ALARM"], c.Node, c.Service
+	ev.environment["BODY"] = limited(alarmBody(c))
 	return ev
+}
+
+// alarmBody returns the body of a mail.
+func alarmBody(c alarm.Change) string {
+	switch {
+	case c.Ended:
+		return alarm.Format("Resolved: ", c.Lines()[:1], mailWidth)
+	case len(c.Further) > 0:
+		return alarm.Format("Now also affected: ", alarm.Sentences(cluster.Abbreviate(c.Further)), mailWidth) + c.Describe(mailWidth)
+	}
+	return c.Describe(mailWidth)
+}
+
+// hardStopBody returns the body of a mail with these paragraphs.
+func hardStopBody(paragraphs []string) string {
+	var parts []string
+	for _, text := range paragraphs {
+		parts = append(parts, alarm.Format("", alarm.Sentences(text), mailWidth))
+	}
+	return strings.Join(parts, "\n") + "  # clustat --history\n"
+}
+
+// limited makes a text fit into a variable.
+func limited(text string) string {
+	if len(text) > maxText {
+		text = strings.ToValidUTF8(text[:maxText], "") + "...\n"
+	}
+	return strings.ReplaceAll(text, "\x00", "")
 }
 
 // hardStopEvent returns the account of some hard stops. Its text begins with a summary, up to the first ": ".
@@ -64,12 +94,10 @@ func hardStopEvent(stops []hardstop.Stop, st cluster.Status) event {
 	if len(services) == 0 {
 		summary = were(nodes) + " fenced"
 	}
-	text := summary + ": \n\n" + strings.Join(paragraphs, "\n\n") + "\n"
-	if len(text) > maxText {
-		text = strings.ToValidUTF8(text[:maxText], "") + "...\n"
-	}
+	text := limited(summary + ": \n\n" + strings.Join(paragraphs, "\n\n") + "\n")
 	return event{kind: "hardstop", text: text, quorum: quorumOf(st), environment: map[string]string{
 		"ALARM": "occurred", "STATE": "occurred", "CODE": "hard_stop", "SUBJECT": st.Cluster.Name, "SEVERITY": alarm.Warning.String(),
+		"BODY":   limited(hardStopBody(slices.Concat([]string{summary}, paragraphs, advice))),
 		"ACTION": strings.Join(advice, " "), "COMMAND": "clustat --history", "TIME": style.Clock(time.UnixMilli(events[len(events)-1].At))}}
 }
 

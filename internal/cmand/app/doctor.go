@@ -16,8 +16,10 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/redfish"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/getopt"
 
 	"github.com/urfave/cli/v2"
 )
@@ -233,13 +235,7 @@ func (v *visit) text(w io.Writer) error {
 	count := map[string]int{}
 	for _, f := range doctor.Condense(doctor.Merge(v.findings)) {
 		count[f.Severity] += 1 + len(f.Others)
-		fmt.Fprintf(w, "%s: %s: %s\n", f.Severity, cmp.Or(f.Node, "all nodes"), f.Text)
-		if f.Action != "" {
-			fmt.Fprintf(w, "    %s\n", f.Action)
-		}
-		if f.Command != "" {
-			fmt.Fprintf(w, "    # %s\n", f.Command)
-		}
+		printFinding(w, f.Finding)
 		if len(f.Others) > 0 {
 			fmt.Fprintf(w, "    likewise: %s\n", strings.Join(f.Others, "; "))
 		}
@@ -247,6 +243,23 @@ func (v *visit) text(w io.Writer) error {
 	fmt.Fprintf(w, "%s: %s, %s, %d advice\n", strings.Join(v.nodes, ", "),
 		cluster.Plural(count[cluster.FoundError], "error"), cluster.Plural(count[cluster.FoundWarning], "warning"), count[cluster.FoundAdvice])
 	return v.verdict()
+}
+
+// printFinding gives a finding one line for a program. On a terminal, an alarm has a line for each sentence.
+func printFinding(w io.Writer, f cluster.Finding) {
+	label := f.Severity + ": " + cmp.Or(f.Node, "all nodes") + ": "
+	if f.Alarm != "" && getopt.IsTerminal(w) {
+		a := alarm.Alarm{Kind: alarm.Kind{Action: f.Action, Command: f.Command}, Text: f.Text}
+		io.WriteString(w, alarm.Format(label, append(a.Lines(), a.Advice()...), getopt.Width(w)))
+		return
+	}
+	fmt.Fprintln(w, label+f.Text)
+	if f.Action != "" {
+		fmt.Fprintf(w, "    %s\n", f.Action)
+	}
+	if f.Command != "" {
+		fmt.Fprintf(w, "    # %s\n", f.Command)
+	}
 }
 
 // json prints the document of --json (see cmand-doctor(8)). Fields may be added, but none may change while

@@ -25,10 +25,10 @@ const (
 // Explain returns the cause as the status words it.
 func (c Cause) Explain() string {
 	return map[Cause]string{
-		MayBeBooting:  "it may be booting (post_join_delay)",
-		MayRejoin:     "it may be about to rejoin",
-		Unanswered:    "neither it nor its fence device answers, as in an outage of the network",
-		MayBeRunning:  "it may still be running its services",
+		MayBeBooting:  "the node may be booting (post_join_delay)",
+		MayRejoin:     "the cluster waits in case the node returns",
+		Unanswered:    "neither the node nor its fence device answers, as in an outage of the network",
+		MayBeRunning:  "the node may still be running its services",
 		Alive:         "the node is alive, because it still writes to the witness",
 		Powered:       "its fence device reports it on",
 		LoginRejected: "its fence device rejects the user or the password",

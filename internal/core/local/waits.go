@@ -29,7 +29,7 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 		}
 	}
 	if c.RidesOutage(now) && !c.Disarmed() {
-		st.KeptUntil = c.outage.stopAt.Unix()
+		st.KeptUntil, st.WaitingCause = c.outage.stopAt.Unix(), c.whyNoQuorum(now)
 	} else if !c.lostAt.IsZero() && c.outage.endedAt.After(c.lostAt) {
 		st.EndedAt = c.outage.endedAt.Unix()
 	}
@@ -65,7 +65,7 @@ func (c *Core) explainFencing(f *cluster.Fencing, now time.Time) {
 	}
 	w := &cluster.FencingWait{Why: v.wait.Cause.Explain(), Alive: v.wait.Cause == fencewait.Alive, Until: future(v.deadline())}
 	if v.wait.Cause == fencewait.Unanswered && f.NoDevice {
-		w.Why = "it does not answer, and only its watchdog can fence it"
+		w.Why = "the node does not answer, and only its watchdog can fence it"
 	}
 	f.Waiting = w.Why
 	if m.WatchdogFences(f.Node) {
@@ -92,16 +92,16 @@ func (c *Core) explainFencing(f *cluster.Fencing, now time.Time) {
 		until := c.peerKeepsUntil(f.Node)
 		w.KeptUntil, w.Ended = future(until), !until.IsZero() && now.After(until.Add(timing.InquiryPause))
 	}
+	if w.Alive && w.KeptUntil != 0 {
+		f.Waiting += "; its services keep running until about " + cluster.Clock(w.KeptUntil)
+	}
 	w.Remedy = remedy(c.Conf().NodeName(f.Node), w, f.NoDevice)
 	f.Wait, f.Waiting = w, f.Waiting+"; "+w.Remedy
 }
 
 // remedy says how to end the wait for a node's fencing.
 func remedy(node string, w *cluster.FencingWait, noDevice bool) string {
-	repair := "repair the cluster network"
-	if w.KeptUntil != 0 {
-		repair += " by about " + cluster.Clock(w.KeptUntil)
-	}
+	const repair = "repair the cluster network"
 	switch {
 	case w.Alive && w.Ended && !noDevice:
 		return repair + "; fence_node " + node + " ends the wait"
@@ -110,7 +110,7 @@ func remedy(node string, w *cluster.FencingWait, noDevice bool) string {
 	case w.Alive:
 		return repair + "; " + cluster.FenceAdvice(node)
 	case w.KeptUntil != 0:
-		return "if it is only cut off, " + repair + "; " + cluster.AckAdvice(node)
+		return "if it is only cut off, " + repair + " by " + cluster.Clock(w.KeptUntil) + "; " + cluster.AckAdvice(node)
 	}
 	return cluster.AckAdvice(node)
 }
@@ -132,25 +132,28 @@ func clockTime(t time.Time) string { return t.Format(time.TimeOnly) }
 // QuorumWait says why this node has no quorum, what becomes of its services, and how to end the wait. It returns "" if
 // the node has quorum.
 func (c *Core) QuorumWait(now time.Time) string {
-	m := c.replica.Manager()
-	var text string
+	text := c.whyNoQuorum(now)
 	switch {
-	case m != nil && m.Quorate && c.isReceiving(now):
+	case text == "":
 		return ""
-	case m != nil && m.Quorate:
-		text = "corosync has not formed a new membership; check the cluster network"
-	case m != nil && m.Stale.Waits():
-		text = m.StaleProblem()
-	default:
-		text = c.missingVotes()
-	}
-	switch {
 	case c.Disarmed():
 		return text + "; local services keep running, because maintenance mode is on"
 	case c.RidesOutage(now):
 		return text + "; local services keep running until " + clockTime(c.outage.stopAt) + " (outage_timeout)"
 	}
 	return text
+}
+
+func (c *Core) whyNoQuorum(now time.Time) string {
+	switch m := c.replica.Manager(); {
+	case m != nil && m.Quorate && c.isReceiving(now):
+		return ""
+	case m != nil && m.Quorate:
+		return "corosync has not formed a new membership; check the cluster network"
+	case m != nil && m.Stale.Waits():
+		return m.StaleProblem()
+	}
+	return c.missingVotes()
 }
 
 func (c *Core) missingVotes() string {
@@ -178,7 +181,7 @@ func (c *Core) missingVotes() string {
 	if d := c.device; d != nil && d.Disk != nil && d.Disk.Rivalled {
 		return text + "; the other side is running, so repair the cluster network"
 	}
-	return text + "; repair that, or verify that every missing node is off and run '" + wayOut + "'; if one is not, that can run guests twice"
+	return text + "; repair that, or verify that every missing node is off and run '" + wayOut + "'; if one is still on, that can run guests twice"
 }
 
 // outageProblem says why a configured outage_timeout does not protect this node's services, or returns "".

@@ -28,14 +28,16 @@ func (s Severity) String() string { return [...]string{"notice", "unknown", "war
 type Alarm struct {
 	Kind
 	Subject string // a node, a service, a device, a kind of risk, or the cluster
-	Text    string // a sentence without its full stop
-	Cause   string // the end of a long Text, after the outcome; may be empty
+	Text    string // one line without its full stop, for programs; a person reads Lines
 	// Node and Service say where the details are. Either may be empty.
 	Node, Service string
 	// Affects names the guests of an alarm that stands for several.
 	Affects []string
 	// Explained is set for a consequence of another alarm. It is not reported, but has not ended either.
 	Explained bool
+
+	lines   []Line // if nil, Lines derives them from Text
+	advised bool   // the lines take the place of Action
 }
 
 // Key identifies an alarm for as long as it lasts.
@@ -44,24 +46,10 @@ func (a Alarm) Key() string { return Key(a.Code, a.Subject) }
 // Key returns the key of the alarm with a code and a subject.
 func Key(code Code, subject string) string { return string(code) + " " + subject }
 
-// Outcome returns Text without Cause.
-func (a Alarm) Outcome() string { return strings.TrimSuffix(a.Text, ": "+a.Cause) }
-
-// Advice returns Action and Command as the indented lines that follow the text on a terminal.
-func (a Alarm) Advice() (lines string) {
-	if a.Action != "" {
-		lines = "  " + a.Action + "\n"
-	}
-	if a.Command != "" {
-		lines += "  # " + a.Command + "\n"
-	}
-	return lines
-}
-
 // because appends a cause, which may be empty, to the text.
 func (a *Alarm) because(cause string) *Alarm {
-	if a.Cause = strings.TrimSuffix(cause, "."); cause != "" {
-		a.Text += ": " + a.Cause
+	if cause != "" {
+		a.Text += ": " + strings.TrimSuffix(cause, ".")
 	}
 	return a
 }

@@ -19,6 +19,8 @@ func (l *lister) fencing(f cluster.Fencing) {
 	}
 	a := l.addNode(NodeOffline, name, strings.Join(append([]string{l.whereabouts(f)}, outcomes(name, f, blocked)...), "; ")).because(why)
 	a.Affects, a.Explained = names(blocked), f.Attempts > 0
+	a.lines = l.lostNode(f, blocked)
+	a.advised = f.Wait != nil && l.Manager.Maintenance != cluster.InMaintenance || f.Running
 	switch {
 	case l.Manager.Maintenance == cluster.InMaintenance:
 		a.Action = "It will be fenced if it is still missing when maintenance mode ends."
@@ -27,7 +29,7 @@ func (l *lister) fencing(f cluster.Fencing) {
 	case isSpared(f):
 		a.Action = "Its services may still be running. To take them over, shut the node down."
 	default:
-		a.Action = "Its services may still be running. They restart by themselves once it is fenced."
+		a.Action = "Its services may still be running. No other node starts them until it is fenced."
 	}
 	if len(blocked) > 0 || f.Waiting != "" && slices.ContainsFunc(l.Services, outOfService) {
 		a.Severity = Critical
@@ -41,12 +43,26 @@ func (l *lister) fencingFails(f cluster.Fencing, blocked []string) {
 	name := l.nodeName(f.Node)
 	text := name + " cannot be fenced"
 	if len(blocked) > 0 {
-		text += ", so " + cluster.Abbreviate(blocked) + " cannot fail over"
+		text += ", so " + enumerate(blocked) + " cannot fail over"
 	}
 	a := l.addNode(FencingFailed, name, text+": "+f.Cause())
 	if a.Affects = blocked; f.Waiting != "" {
 		a.Text += "; " + f.Waiting
 	}
+	a.advised = f.Running // the node must stay on, and fence_ack_manual is refused
+	if f.Wait != nil {    // Action has the remedy
+		a.lines = append(Sentences(text+": "+f.Cause()), Sentences(f.Wait.Why)...)
+		if at := cmp.Or(f.Wait.FencedAt, f.Wait.Until); at != 0 {
+			a.lines = append(a.lines, sentence("The cluster tries again by "+cluster.Clock(at)))
+		}
+		if f.Wait.KeptUntil != 0 {
+			a.lines = append(a.lines, sentence(repairBy(name, f.Wait)))
+		}
+	}
+}
+
+func repairBy(node string, wait *cluster.FencingWait) string {
+	return "If " + node + " is only cut off, repair the cluster network by " + cluster.Clock(wait.KeptUntil)
 }
 
 // isSpared reports whether the members have decided against a fencing, as for a node that runs outside the cluster.
@@ -67,22 +83,58 @@ func (l *lister) whereabouts(f cluster.Fencing) string {
 	}
 }
 
-// outcomes says what becomes of the services that wait for the fencing of a node, or else of the node.
-func outcomes(node string, f cluster.Fencing, blocked []cluster.Service) (texts []string) {
-	var timed, untimed, stranded []string
-	var at int64
+// fates sorts the services that wait for a fencing by the forecast.
+type fates struct {
+	timed, untimed, stranded []string
+	at                       int64 // when the timed ones restart
+}
+
+func fatesOf(blocked []cluster.Service) (f fates) {
 	for _, s := range blocked {
 		switch {
 		case s.Stranded:
-			stranded = append(stranded, s.Name)
+			f.stranded = append(f.stranded, s.Name)
 		case s.RestartsAt != 0:
-			timed, at = append(timed, s.Name), max(at, s.RestartsAt)
+			f.timed, f.at = append(f.timed, s.Name), max(f.at, s.RestartsAt)
 		default:
-			untimed = append(untimed, s.Name)
+			f.untimed = append(f.untimed, s.Name)
 		}
 	}
+	return f
+}
+
+// restarts says when the services restart, or else when the node is fenced. It promises nothing for the untimed ones,
+// whose forecast may be missing.
+func (s fates) restarts(node string, f cluster.Fencing) (texts []string) {
 	wait := cmp.Or(f.Wait, &cluster.FencingWait{})
+	if len(s.timed) > 0 {
+		texts = append(texts, predicate(s.timed, "restarts", "restart")+when(wait, s.at))
+	}
+	if len(s.untimed) > 0 && isSpared(f) {
+		texts = append(texts, predicate(s.untimed, "waits", "wait")+" for it")
+	} else if len(s.untimed) > 0 {
+		texts = append(texts, predicate(s.untimed, "waits", "wait")+" for its fencing")
+	}
 	switch {
+	case len(s.timed) > 0:
+	case wait.FencedAt != 0:
+		texts = append(texts, node+" is fenced"+when(wait, wait.FencedAt))
+	case wait.Until != 0:
+		texts = append(texts, "the cluster tries to fence "+node+" by "+cluster.Clock(wait.Until))
+	}
+	return texts
+}
+
+func when(wait *cluster.FencingWait, at int64) string {
+	if wait.AtLatest {
+		return " by " + cluster.Clock(at)
+	}
+	return " at about " + cluster.Clock(at)
+}
+
+// outcomes says in one line what becomes of the services that wait for the fencing of a node, or else of the node.
+func outcomes(node string, f cluster.Fencing, blocked []cluster.Service) (texts []string) {
+	switch wait := cmp.Or(f.Wait, &cluster.FencingWait{}); {
 	case !wait.Alive || len(blocked) == 0:
 	case wait.Ended:
 		texts = append(texts, "its services were stopped hard")
@@ -91,21 +143,10 @@ func outcomes(node string, f cluster.Fencing, blocked []cluster.Service) (texts 
 	default:
 		texts = append(texts, "its services can be stopped hard at any time")
 	}
-	if len(timed) > 0 {
-		texts = append(texts, predicate(timed, "restarts", "restart")+" at about "+cluster.Clock(at))
-	}
-	switch {
-	case len(untimed) > 0 && isSpared(f):
-		texts = append(texts, predicate(untimed, "waits", "wait")+" for it")
-	case len(untimed) > 0 && wait.FencedAt == 0 && wait.Until != 0:
-		texts = append(texts, predicate(untimed, "restarts", "restart")+" if its fencing succeeds, which is tried by about "+cluster.Clock(wait.Until))
-	case len(untimed) > 0:
-		texts = append(texts, predicate(untimed, "restarts", "restart")+" once "+node+" is fenced")
-	case len(blocked) == 0 && wait.FencedAt != 0:
-		texts = append(texts, "it is fenced at about "+cluster.Clock(wait.FencedAt))
-	}
-	if len(stranded) > 0 {
-		texts = append(texts, cluster.Abbreviate(stranded)+" cannot restart on another node")
+	fates := fatesOf(blocked)
+	texts = append(texts, fates.restarts(node, f)...)
+	if len(fates.stranded) > 0 {
+		texts = append(texts, enumerate(fates.stranded)+" cannot restart on another node")
 	}
 	return texts
 }
@@ -115,7 +156,7 @@ func predicate(services []string, singular, plural string) string {
 	if len(services) == 1 {
 		return services[0] + " " + singular
 	}
-	return cluster.Abbreviate(services) + " " + plural
+	return enumerate(services) + " " + plural
 }
 
 func names(services []cluster.Service) (all []string) {

@@ -3,6 +3,7 @@ package alarm
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"fangnetz/internal/model/cluster"
@@ -32,20 +33,34 @@ func (l *lister) awayByPlan(id cluster.NodeID) bool {
 func (l *lister) quorum() {
 	local := l.Member(l.Local)
 	if !l.Quorate {
-		why := cmp.Or(l.Waiting, local.Problem)
+		why := cmp.Or(l.WaitingCause, l.Waiting, local.Problem)
 		outcome := "this node has no quorum"
 		if l.KeptUntil != 0 {
 			outcome += "; its services are stopped hard at " + cluster.Clock(l.KeptUntil) + " unless quorum returns"
 		} else if l.EndedAt != 0 {
 			outcome += "; its services were stopped hard at " + cluster.Clock(l.EndedAt)
 		}
-		if a := l.add(NoQuorum, local.Name, outcome).because(why); why != "" {
+		a := l.add(NoQuorum, local.Name, outcome).because(why)
+		a.lines = l.withLocalCauses(outcome, why)
+		if why != "" {
 			a.Action = "No service starts on this node until it has quorum."
 		}
 	}
 	if l.Manager.ServiceRefusal == cluster.TryAgain {
-		l.add(NoMessages, local.Name, "this node receives no cluster messages")
+		a := l.add(NoMessages, local.Name, "this node receives no cluster messages")
+		if l.Quorate {
+			a.lines = l.withLocalCauses(a.Text, l.Waiting)
+		}
 	}
+}
+
+// withLocalCauses returns the lines of an alarm about this node's contact with the others.
+func (l *lister) withLocalCauses(outcome, waiting string) []Line {
+	lines := append(Sentences(outcome), Sentences(waiting)...)
+	if problem := l.Member(l.Local).Problem; !strings.Contains(waiting, problem) {
+		lines = append(lines, Sentences(problem)...)
+	}
+	return lines
 }
 
 func (l *lister) nodes() {

@@ -47,7 +47,8 @@ func (l *lister) services() {
 			for _, id := range s.DuplicateOn {
 				nodes = append(nodes, l.nodeName(id))
 			}
-			l.addService(Duplicate, s.Name, s.Name+" is active on multiple nodes (split brain): "+strings.Join(nodes, " and "))
+			a := l.addService(Duplicate, s.Name, s.Name+" is active on multiple nodes (split brain): "+strings.Join(nodes, " and "))
+			a.lines = []Line{sentence(a.Text)}
 		}
 		if s.Incident == nil && s.State == cluster.Failed { // it is frozen, or in maintenance mode
 			s.Incident = &cluster.Incident{Kind: cluster.IncidentFailed}
@@ -87,6 +88,9 @@ func (l *lister) incident(s cluster.Service) {
 		text = l.nodeName(f.Node) + " is about to be reset, because " + text
 	}
 	a := l.addService(OfIncident(s.Incident.Kind), s.Name, text)
+	if f := s.FaultFencing; f != nil { // the cause has the time
+		a.lines = Sentences(l.nodeName(f.Node) + " is about to be reset, because " + s.Incident.Describe(s.Name))
+	}
 	a.Explained = l.awaitedBy(s) != 0 || !l.Quorate && a.Code == ServiceBlocked || len(s.DuplicateOn) > 1
 	switch {
 	case a.Code == ServiceFailed:
@@ -130,7 +134,7 @@ func (l *lister) guestChecks(s cluster.Service) {
 	switch {
 	case noChannel:
 		a := l.addService(GuestAgent, s.Name, "the guest check of "+s.Name+" cannot work: the VM has no agent channel")
-		a.Transient, a.Action = false, "Add the channel org.qemu.guest_agent.0 and restart the VM, or remove heartbeat and ready."
+		a.Transient, a.Action = false, "Add the channel org.qemu.guest_agent.0, and restart the VM. Or remove the attributes heartbeat and ready."
 	case s.Agent != "" && s.Agent != cluster.AgentAnswering && !s.Booting:
 		a := l.addService(GuestAgent, s.Name, "the heartbeat of "+s.Name+" fails: guest agent "+s.Agent.Describe())
 		a.Explained = outOfService(s) || s.Unready

@@ -48,6 +48,7 @@ func (t Tracker) Observe(f Facts, now time.Time) {
 	remains := map[string][]string{} // the guests of each condition, also of one that is not listed
 	for _, a := range List(f) {
 		if first, ok := current[a.Key()]; ok {
+			first.lines = slices.Concat(first.Lines(), a.Lines())
 			first.Text += "; " + a.Text
 			first.Affects = slices.Concat(first.Affects, a.Affects)
 			current[a.Key()] = first

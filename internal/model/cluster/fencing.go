@@ -25,7 +25,7 @@ type Attempt struct {
 
 // AckAdvice offers fence_ack_manual, and names its risk.
 func AckAdvice(node string) string {
-	return "if the node is off, fence_ack_manual " + node + " ends the wait; if it is not, that runs its guests twice"
+	return "if you have verified that the node is off, run fence_ack_manual " + node + "; if it is still on, that runs its guests twice"
 }
 
 // FenceAdvice offers fence_node, and names its cost.

@@ -32,6 +32,8 @@ type Status struct {
 	Fencing []Fencing `json:"fencing,omitempty"`
 	// Waiting says why this node has no quorum, and how to end that. It is empty with quorum.
 	Waiting string `json:"waiting,omitempty"`
+	// WaitingCause is Waiting without KeptUntil. It is set together with that time.
+	WaitingCause string `json:"waiting_cause,omitempty"`
 	// KeptUntil is when this node ends its services unless quorum returns, in seconds since the epoch, or 0.
 	KeptUntil int64 `json:"kept_until,omitempty"`
 	// EndedAt is when this node has done that, while it still has no quorum, or 0.

@@ -26,7 +26,7 @@ func TestNoFalseAssurance(t *testing.T) {
 	}
 	must(t, host1.Define(t.Context(), Guest{Name: "local"}))
 	shell(t, host1, "truncate -s 1M /var/tmp/local.img; virsh attach-disk local /var/tmp/local.img vda --config; virsh start local")
-	wantOutput(t, host1, typed("ccs --addvm local --activate"), "Warning: ", "local file system")
+	wantOutput(t, host1, typed("ccs --addvm local --activate")+" | tr -s '[:space:]' ' '", "Warning: ", "local file system")
 
 	wantOutput(t, host1, typed("clusvcadm -l"), "outlasts a stop")
 	shell(t, host1, "clusvcadm -u; echo wrong | ccs -i --change bmc2 --password-file -")

@@ -42,7 +42,7 @@ var hiccups = []hiccup{
 	{"a cluster cable is out for 60 s", false, func(t *testing.T, p *witnessPair, h *Host) {
 		back := time.After(time.Minute)
 		must(t, h.Cut(t.Context(), Cluster))
-		awaitMatch(t, p.host1, "is cut off; .* at about .*: the node is alive, because it still writes to the witness; repair the cluster network by about", "clustat", "--check")
+		awaitMatch(t, p.host1, "is cut off; .* at about .*: the node is alive, because it still writes to the witness; repair the cluster network", "clustat", "--check")
 		<-back
 		must(t, h.Mend(t.Context(), Cluster))
 	}},

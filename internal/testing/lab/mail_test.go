@@ -108,6 +108,7 @@ func checkMails(t *testing.T, got []string, count int, texts []string) {
 		t.Errorf("%d mails have arrived; want %d", len(got), count)
 	}
 	for _, mail := range got {
+		mail = strings.Join(strings.Fields(mail), " ") // the body is wrapped
 		if i := slices.IndexFunc(texts, func(text string) bool { return !strings.Contains(mail, text) }); i >= 0 {
 			t.Errorf("a mail lacks %q", texts[i])
 		}

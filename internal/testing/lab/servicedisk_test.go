@@ -137,7 +137,7 @@ func TestServiceFailsOver(t *testing.T) {
 			run(t, h, "rm", friendlyName)
 		}
 		wantFailure(t, p.host1, typed("clusvcadm -R app"), "the cluster repeats the start")
-		wantOutput(t, p.host2, typed("clustat"), "the cluster repeats the start")
+		wantOutput(t, p.host2, typed("clustat"), "The cluster repeats the start")
 		awaitStatus(t, p.host2, `"retrying": true`)
 		assignName(t, p.host2, "db") // no retry may mount this one
 		awaitStatus(t, p.host1, "mpathc is another device")

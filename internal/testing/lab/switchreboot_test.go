@@ -64,9 +64,9 @@ func (p *witnessPair) rebootSwitch(t *testing.T, outage, skew time.Duration, sto
 func TestSwitchReboot(t *testing.T) {
 	p := defaultCluster(t, 3)
 	p.rebootSwitch(t, 15*time.Second, 5*time.Second, false, p.host1, func() {
-		awaitMatch(t, p.host1, `no quorum.*: this node cannot reach .*cman_tool expected.*keep running until \d\d:`, "clustat", "--check")
+		awaitMatch(t, p.host1, `no quorum; its services are stopped hard at \d\d:.*: this node cannot reach .*cman_tool expected`, "clustat", "--check")
 		for _, command := range []string{"clustat", "clusvcadm -r vm:vm1"} {
-			awaitMatch(t, p.host1, "keep running until", "sh", "-c", typed(command))
+			awaitMatch(t, p.host1, "(keep running until|are stopped hard at)", "sh", "-c", typed(command))
 		}
 		p.endUnit(t, p.host2)
 		p.startUnit(t, p.host2)

@@ -26,17 +26,17 @@ func TestCommandsOnATerminal(t *testing.T) {
 	}
 
 	shell(t, host1, "ccs -i --change bmc2 username=nobody")
-	shows("clustat", `Warning: .*bmc2`)
-	shows("setpriv --reuid nobody --clear-groups clustat", `Warning: .*bmc2`)
+	shows("clustat", `(?s)Warning: .*bmc2`)
+	shows("setpriv --reuid nobody --clear-groups clustat", `(?s)Warning: .*bmc2`)
 	shell(t, host1, "ccs --change bmc2 username="+PowerUser+" && ! clustat 2>&1 | grep Warning")
 	shell(t, host1, "rm "+chosenWitness)
-	shows("clustat", `Warning: .*has been deleted or replaced`)
+	shows("clustat", `(?s)Warning: .*deleted\s+or\s+replaced`)
 	shell(t, host1, "ccs --setwitness")
 	awaitScript(t, host1, "clustat --check")
 
 	must(t, host2.AnswerOnly(t.Context(), host2))
 	must(t, host2.PowerOff())
 	for _, command := range []string{"clustat", "clustat -s vm1"} {
-		shows(command, `Critical: host2.* about \d\d:\d\d:\d\d.*fence_ack_manual host2`)
+		shows(command, `(?s)Critical: host2.* about \d\d:\d\d:\d\d.*fence_ack_manual host2`)
 	}
 }

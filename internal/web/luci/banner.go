@@ -12,15 +12,15 @@ import (
 
 // banner is a message about a problem, or about a setting that an administrator may forget to undo.
 type banner struct {
-	Bad      bool // a problem that no administrator has caused
-	Severity alarm.Severity
-	Text     string
-	Cause    string
-	Link     string // URL of the page with details; may be empty
-	More     string // text of the link
-	Lines    []string
-	Services []string // all affected services, if they are too many for Text
-	Alike    []string // further risks of the same kind
+	Bad           bool // a problem that no administrator has caused
+	Severity      alarm.Severity
+	Text          string
+	Facts, Advice []alarm.Line // of an alarm, after its headline in Text
+	Link          string       // URL of the page with details; may be empty
+	More          string       // text of the link
+	Lines         []string
+	Services      []string // all affected services, if they are too many for Text
+	Alike         []string // further risks of the same kind
 	// Action and Command say what to do.
 	Action, Command string
 
@@ -125,8 +125,19 @@ func (p picture) aboutFencing(a alarm.Alarm) bool {
 	return a.Code == alarm.FencingFailed || a.Code == alarm.NodeOffline && awaited
 }
 
+// LostNode returns the alarm of a node that has yet to be fenced.
+func (p picture) LostNode(name string) []alarm.Line {
+	for _, a := range alarm.WithConsequences(alarm.Facts{Status: p.Status}) {
+		if a.Key() == alarm.Key(alarm.NodeOffline, name) {
+			return a.Lines()
+		}
+	}
+	return nil
+}
+
 func (p picture) alarmBanner(a alarm.Alarm) banner {
-	b := banner{Bad: a.Severity >= alarm.Warning && !a.Planned(), Severity: a.Severity, Text: a.Outcome() + ".", Cause: a.Cause, Action: a.Action, Command: a.Command,
+	lines := a.Lines()
+	b := banner{Bad: a.Severity >= alarm.Warning && !a.Planned(), Severity: a.Severity, Text: lines[0].Text, Facts: lines[1:], Advice: a.Advice(),
 		More: "Details", subject: a.Subject, offline: a.Code == alarm.NodeOffline}
 	if len(a.Affects) > maxNamed && a.Code != alarm.GuestUnmanaged { // an unmanaged guest has no page
 		b.Services = slices.SortedFunc(slices.Values(a.Affects), compareNatural)

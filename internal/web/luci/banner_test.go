@@ -45,7 +45,7 @@ func TestEveryAlarm(t *testing.T) {
 		if p.Status = f.Status; f.NoStatus != "" {
 			p = picture{err: errors.New(f.NoStatus)}
 		}
-		if text := statusText(t, p); strings.Count(text, a.Text[1:]) != 1 || !strings.Contains(text, a.Action) || strings.Contains(text, "is healthy") {
+		if text := statusText(t, p); strings.Count(text, strings.Join(strings.Fields(alarm.Format("", a.Lines(), 80)), " ")) != 1 || !strings.Contains(text, a.Action) || strings.Contains(text, "is healthy") {
 			t.Errorf("the page should show %q once, with advice:\n%s", a.Text, text)
 		}
 	})

@@ -65,7 +65,7 @@ func (p picture) withFailovers(all []banner, now time.Time) []banner {
 		switch {
 		case !f.Stops[0].IsRecent(now):
 		case replaces:
-			b.Bad, b.Severity, b.Action = true, all[i].Severity, all[i].Text+" "+all[i].Action
+			b.Bad, b.Severity, b.Action, b.Advice = true, all[i].Severity, all[i].Text, all[i].Advice
 			all[i] = b
 		case len(b.Lines) == 0:
 		case f.OfHost():

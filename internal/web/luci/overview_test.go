@@ -56,7 +56,7 @@ func TestLostNodeShowsTheEndOfTheWait(t *testing.T) {
 func TestBannerNamesItsSeverity(t *testing.T) {
 	alarmtest.Each(t, func(t *testing.T, f alarm.Facts, a alarm.Alarm) {
 		b := picture{Event: wire.Event{Status: f.Status}}.alarmBanner(a)
-		if !strings.EqualFold(b.Label(), a.Severity.String()) || b.Text != a.Outcome()+"." || b.Cause != a.Cause {
+		if !strings.EqualFold(b.Label(), a.Severity.String()) || b.Text != a.Lines()[0].Text || !slices.Equal(b.Facts, a.Lines()[1:]) {
 			t.Errorf("the banner is %s: %q; want %s and the unchanged text %q", b.Label(), b.Text, a.Severity, a.Text)
 		}
 	})

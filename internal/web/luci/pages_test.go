@@ -166,7 +166,7 @@ func TestCmandHangs(t *testing.T) {
 	l.site.feed.check(t.Context())
 	for _, path := range []string{"/", link("/service", "name", name("vm:web")), link("/node", "name", name("node1")), "/fencing"} {
 		status, text := b.get(path)
-		if status != 200 || !strings.Contains(text, "is not responding. This page shows the state at") || !strings.Contains(text, "node1") {
+		if status != 200 || !containsAll(text, []string{"is not responding.", "This page shows the state at"}) || !strings.Contains(text, "node1") {
 			t.Errorf("%s: %d\n%s", path, status, text)
 		}
 	}

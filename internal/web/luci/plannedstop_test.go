@@ -101,12 +101,12 @@ func TestPlannedStopHidesNoDanger(t *testing.T) {
 
 	f, _ = stopping()
 	f.err, f.exited = io.EOF, true // a crash while vm:a is running
-	expect(f, "!cannot contact cmand")
+	expect(f, "!Cannot contact cmand")
 
 	st = healthyPicture().Status
 	st.Quorate = false
 	f.store(wire.Event{Status: st}) // the next cmand
-	expect(f, "!this node has no quorum")
+	expect(f, "!This node has no quorum")
 
 	f, _ = stopping()
 	f.store(wire.Event{Status: healthyPicture().Status})

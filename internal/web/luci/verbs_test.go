@@ -16,7 +16,7 @@ func TestEveryVerbHasAButton(t *testing.T) {
 	st.Services[0].Flags = cluster.Partial
 	l.setStatus(t, st)
 	_, status := b.get("/")
-	if !strings.Contains(status, "maintenance mode suspends recovery") {
+	if !strings.Contains(status, "Maintenance mode suspends recovery") {
 		t.Error("no banner shows maintenance mode")
 	}
 	for _, path := range links(status) {
