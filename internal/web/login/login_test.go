@@ -95,7 +95,7 @@ func TestCmandSeesTheUser(t *testing.T) {
 	}()
 	path := start(t, permit, l.Addr().String(), 0)
 	for _, name := range []string{"nobody", "root"} {
-		s, err := login.Open(t.Context(), path, name, "secret", "192.0.2.1")
+		s, err := login.Open(t.Context(), path, name, "secret", "", "192.0.2.1")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -178,11 +178,11 @@ func TestPAMDecides(t *testing.T) {
 		"no user":               {permit, "", 0},
 		"a name with NUL in it": {permit, "nobody\x00", 0},
 	} {
-		if s, err := login.Open(t.Context(), start(t, c.rules, "", c.client), c.user, "secret", "::1"); !errors.Is(err, login.ErrRefused) {
+		if s, err := login.Open(t.Context(), start(t, c.rules, "", c.client), c.user, "secret", "", "::1"); !errors.Is(err, login.ErrRefused) {
 			t.Errorf("%s: %+v, %v; want it refused", name, s, err)
 		}
 	}
-	s, err := login.Open(t.Context(), start(t, permit, "/nowhere", 0), "nobody", "", "::1")
+	s, err := login.Open(t.Context(), start(t, permit, "/nowhere", 0), "nobody", "", "", "::1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +218,7 @@ func TestLateAnswer(t *testing.T) {
 			c.Write([]byte(answer))
 		}
 	}()
-	s, err := login.Open(t.Context(), path, "ada", "secret", "192.0.2.1")
+	s, err := login.Open(t.Context(), path, "ada", "secret", "", "192.0.2.1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,5 +229,15 @@ func TestLateAnswer(t *testing.T) {
 	close(late)
 	if _, err := s.Dial(t.Context()); err == nil || err.Error() != "in time" {
 		t.Errorf("the next request: %v", err)
+	}
+}
+
+func TestExpiryIsNamedOnlyAfterAllFactors(t *testing.T) {
+	prereq.System(t)
+	for second, want := range map[string]error{"pam_permit.so": login.ErrExpired, "pam_deny.so": login.ErrRefused} {
+		rules := "auth required pam_permit.so\nauth required " + second + "\naccount required pam_debug.so acct=new_authtok_reqd\n"
+		if _, err := login.Open(t.Context(), start(t, rules, "", 0), "nobody", "secret", "123456", "::1"); !errors.Is(err, want) {
+			t.Errorf("with %s: %v; want %v", second, err, want)
+		}
 	}
 }

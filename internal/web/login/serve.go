@@ -38,7 +38,8 @@ const (
 type attempt struct {
 	User     string `json:"user"`
 	Password string `json:"password"`
-	Address  string `json:"address"` // the browser's address, for PAM's log
+	Code     string `json:"code,omitempty"` // the second factor
+	Address  string `json:"address"`        // the browser's address, for PAM's log
 }
 
 // answer is the reply to each message. Every message after the first requests a connection to cmand, and its
@@ -46,6 +47,8 @@ type attempt struct {
 type answer struct {
 	User  string `json:"user,omitempty"` // the user name according to PAM
 	Error string `json:"error,omitempty"`
+	// Expired is set if every factor was right, but the password must be changed.
+	Expired bool `json:"expired,omitempty"`
 }
 
 // Server answers luci's web server.
@@ -117,7 +120,7 @@ func (s *Server) session(c *net.UnixConn, checks chan struct{}) {
 	c.SetDeadline(time.Now().Add(Lifetime))
 	if err != nil {
 		s.Log.Warn("login refused", "user", a.User, "address", a.Address, "err", err)
-		send(c, answer{Error: ErrRefused.Error()}, nil)
+		send(c, answer{Error: ErrRefused.Error(), Expired: errors.Is(err, ErrExpired)}, nil)
 		return
 	}
 	s.Log.Info("login", "user", who.name, "address", a.Address)
@@ -150,20 +153,29 @@ func send(c *net.UnixConn, a answer, rights []byte) error {
 	return err
 }
 
-// check uses PAM to verify the password and that the account may be used.
-func (s *Server) check(a attempt) (*identity, error) {
-	if a.User == "" || strings.ContainsRune(a.User+a.Password, 0) { // C would truncate the string at a NUL
-		return nil, errors.New("empty or invalid user name")
-	}
-	respond := func(style pam.Style, _ string) (string, error) {
-		switch style {
-		case pam.PromptEchoOff:
-			return a.Password, nil
-		case pam.PromptEchoOn:
+// conversation answers PAM's prompts. The first hidden one gets the password, and every later one the code, if there is one.
+func (a attempt) conversation() func(pam.Style, string) (string, error) {
+	passwordGiven := false
+	return func(style pam.Style, _ string) (string, error) {
+		switch {
+		case style != pam.PromptEchoOff && style != pam.PromptEchoOn:
+			return "", nil
+		case passwordGiven && a.Code != "":
+			return a.Code, nil
+		case style == pam.PromptEchoOn:
 			return a.User, nil
 		}
-		return "", nil
+		passwordGiven = true
+		return a.Password, nil
 	}
+}
+
+// check uses PAM to verify the password, the code, and that the account may be used.
+func (s *Server) check(a attempt) (*identity, error) {
+	if a.User == "" || strings.ContainsRune(a.User+a.Password+a.Code, 0) { // C would truncate the string at a NUL
+		return nil, errors.New("empty or invalid user name")
+	}
+	respond := a.conversation()
 	var t *pam.Transaction
 	var err error
 	if s.ConfDir != "" {
@@ -181,7 +193,9 @@ func (s *Server) check(a attempt) (*identity, error) {
 	if err := t.Authenticate(pam.DisallowNullAuthtok | pam.Silent); err != nil {
 		return nil, err
 	}
-	if err := t.AcctMgmt(pam.DisallowNullAuthtok | pam.Silent); err != nil {
+	if err := t.AcctMgmt(pam.DisallowNullAuthtok | pam.Silent); errors.Is(err, pam.ErrNewAuthtokReqd) {
+		return nil, ErrExpired
+	} else if err != nil {
 		return nil, err
 	}
 	name, err := t.GetItem(pam.User) // a PAM module may have changed the name

@@ -14,8 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrRefused means that the user name or password is wrong, or that the account is disabled.
+// ErrRefused means that the user name, the password or the code is wrong, or that the account is disabled.
 var ErrRefused = errors.New("incorrect user name or password")
+
+// ErrExpired means that every factor is right, but that the password must be changed.
+var ErrExpired = errors.New("the password has expired")
 
 // Session is the login of one user. Close ends it.
 type Session struct {
@@ -26,14 +29,14 @@ type Session struct {
 }
 
 // Open asks the server at path to log a user in. address is the browser's address. Open returns [ErrRefused]
-// if PAM rejects the user.
-func Open(ctx context.Context, path, user, password, address string) (*Session, error) {
+// or [ErrExpired] if PAM rejects the user.
+func Open(ctx context.Context, path, user, password, code, address string) (*Session, error) {
 	c, err := new(net.Dialer).DialContext(ctx, "unixpacket", path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to luci-login: %w", err)
 	}
 	s := &Session{conn: c.(*net.UnixConn)}
-	text, err := json.Marshal(attempt{user, password, address})
+	text, err := json.Marshal(attempt{user, password, code, address})
 	if err != nil {
 		return nil, err
 	}
@@ -46,6 +49,8 @@ func Open(ctx context.Context, path, user, password, address string) (*Session, 
 	stop()
 	switch {
 	case err != nil:
+	case a.Expired:
+		err = ErrExpired
 	case a.Error == ErrRefused.Error():
 		err = ErrRefused
 	case a.Error != "":

@@ -229,9 +229,9 @@ func TestThousandLogins(t *testing.T) {
 	l := start(t)
 	var checked atomic.Int32
 	open := l.open
-	l.open = func(ctx context.Context, user, password, address string) (string, account, error) {
+	l.open = func(ctx context.Context, user, password, code, address string) (string, account, error) {
 		checked.Add(1)
-		return open(ctx, user, password, address)
+		return open(ctx, user, password, code, address)
 	}
 	var all sync.WaitGroup
 	for range 20 {

@@ -79,7 +79,7 @@ func TestDoor(t *testing.T) {
 func TestHalfALogin(t *testing.T) {
 	l := start(t)
 	l.bodyTime = 100 * time.Millisecond
-	l.open = func(context.Context, string, string, string) (string, account, error) {
+	l.open = func(context.Context, string, string, string, string) (string, account, error) {
 		t.Error("a password is looked at")
 		return "", nil, context.Canceled
 	}

@@ -83,7 +83,7 @@ func inFrontOf(t testing.TB, c *daemontest.Cluster, permission wire.Permission) 
 	})
 	path := l.Addr().String()
 	s := serveSite(t, newSite(ctx, newFeed(wire.New(path)), slog.New(slog.DiscardHandler),
-		func(_ context.Context, user, _, _ string) (string, account, error) { return user, dialer(path), nil }))
+		func(_ context.Context, user, _, _, _ string) (string, account, error) { return user, dialer(path), nil }))
 	t.Cleanup(func() {
 		for id := range cluster.NodeID(3) {
 			c.PowerOff(id + 1)

@@ -35,8 +35,8 @@ func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 		return err
 	}
 	f := newFeed(wire.New(""))
-	s := newSite(ctx, f, log, func(ctx context.Context, user, password, address string) (string, account, error) {
-		session, err := login.Open(ctx, o.LoginSocket, user, password, address)
+	s := newSite(ctx, f, log, func(ctx context.Context, user, password, code, address string) (string, account, error) {
+		session, err := login.Open(ctx, o.LoginSocket, user, password, code, address)
 		if err != nil {
 			return "", nil, err
 		}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,7 +36,7 @@ const contentPolicy = "default-src 'self'; form-action 'self'; base-uri 'none'; 
 
 // site is luci's web server.
 type site struct {
-	open     func(ctx context.Context, user, password, address string) (name string, a account, err error)
+	open     func(ctx context.Context, user, password, code, address string) (name string, a account, err error)
 	feed     *feed
 	sessions sessions
 	delays   delays
@@ -49,7 +50,7 @@ type site struct {
 	ending  context.Context // context of the process, for tasks that outlive their requests
 }
 
-func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.Context, string, string, string) (string, account, error)) *site {
+func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.Context, string, string, string, string) (string, account, error)) *site {
 	return &site{open: open, feed: f, log: log, now: time.Now, bodyTime: 30 * time.Second, ending: ctx,
 		sessions: sessions{all: map[string]*session{}, now: time.Now},
 		delays:   delays{failed: map[string]*failures{}, now: time.Now}}
@@ -183,7 +184,7 @@ func (s *site) showLogin(w http.ResponseWriter, status int, to, problem string) 
 	render(w, "login", struct{ Host, To, Problem string }{host, to, problem})
 }
 
-// login checks the submitted user name and password, and starts a session.
+// login checks the submitted user name, password and code, and starts a session.
 func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil || len(r.PostFormValue("user")) > maxName {
 		s.showLogin(w, http.StatusBadRequest, "", "The form cannot be read.")
@@ -201,10 +202,15 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.bodyTime)
 	defer cancel()
-	name, a, err := s.open(ctx, user, r.PostFormValue("password"), address)
+	name, a, err := s.open(ctx, user, r.PostFormValue("password"), strings.TrimSpace(r.PostFormValue("code")), address)
+	if errors.Is(err, login.ErrExpired) {
+		s.delays.succeed(address, user)
+		s.showLogin(w, http.StatusForbidden, to, "Your password has expired. Change it with passwd on this host, and log in again.")
+		return
+	}
 	if errors.Is(err, login.ErrRefused) {
 		s.log.Warn("login refused", "user", user, "address", address)
-		s.showLogin(w, http.StatusForbidden, to, "The user name or password is incorrect, or the account is locked.")
+		s.showLogin(w, http.StatusForbidden, to, "The user name, password or code is incorrect, or the account is locked.")
 		return
 	}
 	if err != nil {

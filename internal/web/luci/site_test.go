@@ -230,7 +230,7 @@ func start(t *testing.T) *lab {
 		})
 	}
 	l.site = newSite(ctx, newFeed(wire.New(string(sockets["look"]))), slog.New(slog.DiscardHandler),
-		func(_ context.Context, user, password, _ string) (string, account, error) {
+		func(_ context.Context, user, password, _, _ string) (string, account, error) {
 			s, ok := sockets[user]
 			if user == "broken" {
 				return "", nil, errors.New("no helper")

@@ -264,6 +264,8 @@ func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 			err = fmt.Errorf("exit status %d", failed.ExitCode())
 		}
 		return string(out), err
+	case "browser":
+		return r.logIn(ctx, s.Command)
 	case "power":
 		return "", r.power(ctx, s.Command)
 	case "both", "all":

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"fangnetz/internal/testing/lab"
+)
+
+// logIn runs the step `browser# USER PASSWORD [CODE]`, whose words the shell of host1 expands. It fills in the form of
+// host1's luci in Chromium, and returns the refusal, or "logged in".
+func (r *reader) logIn(ctx context.Context, words string) (string, error) {
+	host := r.lab.Hosts[0]
+	words, err := on(ctx, host, "echo "+words)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.IgnoreCertErrors,
+		chromedp.DisableGPU, chromedp.Flag("no-proxy-server", true), chromedp.StartTimeout(2*time.Minute))...)
+	defer cancel()
+	ctx, cancel = chromedp.NewContext(ctx)
+	defer cancel()
+	steps := []chromedp.Action[chromedp.Void]{chromedp.Navigate("https://" + host.Address(lab.Public) + ":8084")}
+	fields := []string{"user", "password", "code"}
+	for i, word := range strings.SplitN(strings.TrimSpace(words), " ", len(fields)) {
+		steps = append(steps, chromedp.SendKeys(chromedp.CSS("[name="+fields[i]+"]"), word))
+	}
+	if err := chromedp.Do(ctx, steps...); err != nil {
+		return "", err
+	}
+	if _, err := chromedp.RunResponse(ctx, chromedp.Click(chromedp.CSS("button"))); err != nil {
+		return "", err
+	}
+	const result = `document.querySelector('form[action="/logout"]') ? "logged in" : document.querySelector(".banner").innerText`
+	text, err := chromedp.Run(ctx, chromedp.Evaluate[string](result))
+	return text + "\n", err
+}
