@@ -55,7 +55,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		}
 	case rgmanager.History:
 		// Redact the reason again, because a node with an older release may not have masked its secrets.
-		e.Entry = e.Entry.Redacted(d.conf().Secrets.Redact)
+		e.Entry = d.hardStops.backdate(e.Entry).Redacted(d.conf().Secrets.Redact)
 		d.log.Info("history", "what", strings.TrimPrefix(e.String(), "history: "))
 		if n := d.conf().NodeByID(e.Entry.To); n != nil && e.Entry.Service == "" {
 			e.Entry.NodeName = n.Name

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -86,10 +87,14 @@ func openHardStops(l *link, o *Options, past *history) *hardStops {
 	if o.Self.Unclean {
 		h.wentDown = alive
 		for _, service := range h.ledger.Running(h.self) {
-			h.noteHostDown(h.end(service, hardstop.Cause{Kind: hardstop.HostDown, At: alive}))
+			s := h.end(service, hardstop.Cause{Kind: hardstop.HostDown, At: alive})
+			if !h.ledger.Runs[service].Migrating { // only the other members know whether the guest has arrived
+				h.noteHostDown(s)
+			}
 		}
 	}
 	h.ledger.Forget(h.self)
+	h.ledger.Absences = nil // those nodes may have been back meanwhile
 	wait.Wake(h.unsaved)
 	return h
 }
@@ -173,7 +178,41 @@ func (h *hardStops) noteEntry(e cluster.Entry) {
 			}
 		}
 		delete(h.losses, e.To)
+	case e.Service != "":
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		for _, s := range h.ledger.NoteArrival(e) {
+			if s.Survived {
+				h.publish(s)
+			} else if s.Kind == hardstop.HostDown {
+				h.noteHostDown(s)
+			}
+		}
 	}
+}
+
+// backdate is hardstop.Ledger.Backdate.
+func (h *hardStops) backdate(e cluster.Entry) cluster.Entry {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.ledger.Backdate(e)
+}
+
+// followAbsences keeps the first loss of each node until it is fenced or back. The caller holds h.mu.
+func (h *hardStops) followAbsences(m *rgmanager.Manager) {
+	absences := map[cluster.NodeID]hardstop.Absence{}
+	for _, n := range h.config.Nodes {
+		first, known := h.ledger.Absences[n.ID]
+		missing := m.MustBeFenced(n.ID) || !m.Quorate && !h.members.Has(n.ID)
+		if cause := m.LossCause(n.ID); cause != "" {
+			absences[n.ID] = hardstop.Absence{Since: cmp.Or(first.Since, now()), Cause: cause}
+		} else if known && missing {
+			first.Inherited = true
+			absences[n.ID] = first
+		}
+	}
+	h.saveDue = h.saveDue || !maps.Equal(absences, h.ledger.Absences)
+	h.ledger.Absences = absences
 }
 
 // noteEvent takes the events that the manager has applied. It runs on the loop.
@@ -195,11 +234,13 @@ func (h *hardStops) follow() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.config = m.Conf()
+	h.followAbsences(m)
 	var changed bool
 	if m.Quorate {
 		h.followDepartures(m)
 		changed = h.ledger.Follow(m.Placements(), m.Shown(m.Now), now())
 	} else {
+		h.ledger.DoubtArrivals(h.self)
 		changed = h.ledger.LoseSight(now())
 	}
 	if changed || h.saveDue {
@@ -240,7 +281,8 @@ func (h *hardStops) receive(stops []hardstop.Stop) {
 	defer h.mu.Unlock()
 	for _, s := range stops {
 		merged, isNew, reply := h.ledger.Receive(s)
-		if isNew && merged.Kind == hardstop.HostDown {
+		certain := !merged.Survived && !h.ledger.MayHaveMigrated(merged)
+		if isNew && merged.Kind == hardstop.HostDown && certain {
 			h.noteHostDown(merged)
 		}
 		if reply {
@@ -278,7 +320,7 @@ func (h *hardStops) recent() []hardstop.Stop {
 func (d *Daemon) HardStops(context.Context) ([]hardstop.Stop, error) {
 	d.hardStops.mu.Lock()
 	defer d.hardStops.mu.Unlock()
-	return d.hardStops.recent(), nil
+	return slices.DeleteFunc(d.hardStops.recent(), func(s hardstop.Stop) bool { return s.Survived }), nil
 }
 
 // share multicasts the news until ctx is canceled.

@@ -56,6 +56,10 @@ func (m *Manager) addJobHistory(s *service, j *job, r cluster.Result, owner clus
 	if r != cluster.Success && owner == 0 && j.Kind != stop && j.Kind != disable {
 		e.To = j.Node // the node where the job failed
 	}
+	moves := j.Kind == migrate || j.Kind == relocate
+	if moves && r != cluster.Success && e.To == e.From && j.Target != 0 {
+		e.To = j.Target
+	}
 	m.addHistory(e, why)
 }
 
@@ -123,6 +127,10 @@ func (m *Manager) Placements() iter.Seq[hardstop.Placement] {
 	return func(yield func(hardstop.Placement) bool) {
 		for _, s := range m.order {
 			p := hardstop.Placement{Service: s.name, MayBeOn: s.MayRun, Frozen: s.Frozen, Busy: s.Job != nil && s.Job.Kind != locateOnly}
+			p.Starting = s.Job != nil && s.Job.Phase == starting
+			if s.PendingMigration != nil {
+				p.Target = s.PendingMigration.To
+			}
 			runs := s.State == cluster.Started || s.State == cluster.Stopping
 			if runs && s.MayRun.Has(s.Owner) && m.hasReportedService(s, s.Owner) {
 				p.On = s.Owner
@@ -132,4 +140,13 @@ func (m *Manager) Placements() iter.Seq[hardstop.Placement] {
 			}
 		}
 	}
+}
+
+// LossCause returns why a victim must be fenced. It returns "" if this quorum has formed without the node, and so cannot
+// know what has happened to it.
+func (m *Manager) LossCause(id cluster.NodeID) string {
+	if v := m.node(id).Victim; !v.AtStartup {
+		return v.Why.String()
+	}
+	return ""
 }

@@ -103,6 +103,11 @@ func (e Event) Text(style Style) string {
 
 // Outcomes says what has become of the services, in one sentence for each node that has restarted some.
 func (e Event) Outcomes(style Style) (lines []string) {
+	destroyed := slices.DeleteFunc(slices.Clone(e.Stops), func(s Stop) bool { return s.DestroyedAt == 0 })
+	if e.Kind == Fenced && len(destroyed) > 0 {
+		at := slices.MaxFunc(destroyed, func(a, b Stop) int { return cmp.Compare(a.DestroyedAt, b.DestroyedAt) }).DestroyedAt
+		lines = append(lines, fmt.Sprintf("Switched off by the node itself at %s: %s.", style.Clock(time.UnixMilli(at)), style.List(Services(destroyed))))
+	}
 	on, last := map[cluster.NodeID][]Stop{}, map[cluster.NodeID]int64{}
 	for _, s := range e.Stops {
 		if s.Service != "" {

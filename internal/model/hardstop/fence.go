@@ -13,6 +13,27 @@ type Loss struct {
 	Test     bool   // fence_check --prove was running
 }
 
+// Absence says since when and why a node awaits its fencing. A quorum that forms later, as after a restart of cmand,
+// knows only that the node has not joined.
+type Absence struct {
+	Since int64  `json:"since"`
+	Cause string `json:"cause"`
+	// Inherited is set once the quorum that saw the loss has ended.
+	Inherited bool `json:"inherited,omitempty"`
+}
+
+// Backdate gives the history entry of a successful fencing the time and the cause of the node's first loss.
+func (l *Ledger) Backdate(e cluster.Entry) cluster.Entry {
+	first := l.Absences[e.To]
+	fenced := e.Fence != nil && e.Result == cluster.Success
+	if fenced && first.Inherited {
+		report := *e.Fence
+		report.Cause = first.Cause
+		e.Began, e.Fence, e.Reason = min(first.Since, e.Ended), &report, report.String()
+	}
+	return e
+}
+
 // Fence adds the stops that the history entry of a successful fencing implies, and returns them.
 func (l *Ledger) Fence(e cluster.Entry, loss Loss, now int64) (stops []Stop) {
 	s := Stop{Node: e.To, NodeName: e.NodeName, Cause: fenceCause(e), Noticed: now, Since: e.Ended, Seen: e.Ended}

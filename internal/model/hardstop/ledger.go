@@ -21,8 +21,11 @@ const maxAlike = 100
 type Ledger struct {
 	Runs  map[string]*Run `json:"runs"`  // by service
 	Stops []Stop          `json:"stops"` // in the order in which they were added
+	// Absences has the nodes that await their fencing.
+	Absences map[cluster.NodeID]Absence `json:"absences,omitempty"`
 
-	passes int // of Follow
+	migrations map[string]*migration // the latest of each service
+	passes     int                   // of Follow
 }
 
 // Run is the presence of a service on a node.
@@ -31,8 +34,9 @@ type Run struct {
 	Since int64          `json:"since"` // as in Stop; this member has seen the run without a gap
 	Seen  int64          `json:"seen"`
 	// LostAt is when this member has lost sight of the run, or 0.
-	LostAt int64 `json:"lost_at,omitempty"`
-	Busy   bool  `json:"busy,omitempty"` // as in Placement
+	LostAt    int64 `json:"lost_at,omitempty"`
+	Busy      bool  `json:"busy,omitempty"` // as in Placement
+	Migrating bool  `json:"migrating,omitempty"`
 	// Over is set if the run has ended, although the cluster may not know that yet.
 	Over bool `json:"over,omitempty"`
 
@@ -41,11 +45,13 @@ type Run struct {
 
 // Placement is what a quorum knows about the location of a service.
 type Placement struct {
-	Service string
-	On      cluster.NodeID // the member that runs it, or 0
-	MayBeOn cluster.NodeIDs
-	Busy    bool // an operation is in progress that may end the run
-	Frozen  bool // the cluster does not restart it, and shows it as started even if it has ended
+	Service  string
+	On       cluster.NodeID // the member that runs it, or 0
+	MayBeOn  cluster.NodeIDs
+	Target   cluster.NodeID // of a migration without a result, or 0
+	Busy     bool           // an operation is in progress that may end the run
+	Starting bool
+	Frozen   bool // the cluster does not restart it, and shows it as started even if it has ended
 }
 
 // Follow takes the placements of all services, at a cluster time. It reports whether more than Run.Seen has changed.
@@ -55,6 +61,9 @@ func (l *Ledger) Follow(placements iter.Seq[Placement], clusterTime, now int64) 
 	}
 	l.passes++
 	for p := range placements {
+		if m := l.migrations[p.Service]; m != nil && !m.arrived && p.Starting {
+			m.restarted = true // a later adoption would find the new run
+		}
 		r := l.Runs[p.Service]
 		var before Run
 		if r != nil {
@@ -74,6 +83,7 @@ func (l *Ledger) Follow(placements iter.Seq[Placement], clusterTime, now int64) 
 			r.Seen = max(r.Seen, clusterTime)
 		}
 		r.Busy, r.pass = p.Busy, l.passes
+		l.followMigration(p, r)
 		before.Seen, before.pass = r.Seen, r.pass
 		changed = changed || *r != before
 	}
@@ -181,7 +191,7 @@ func (l *Ledger) LastFencing(node cluster.NodeID) (last Stop, ok bool) {
 
 // Clone returns a copy that later changes do not affect.
 func (l *Ledger) Clone() Ledger {
-	c := Ledger{Runs: make(map[string]*Run, len(l.Runs)), Stops: slices.Clone(l.Stops)}
+	c := Ledger{Runs: make(map[string]*Run, len(l.Runs)), Stops: slices.Clone(l.Stops), Absences: maps.Clone(l.Absences)}
 	for name, r := range l.Runs {
 		c.Runs[name] = new(*r)
 	}
@@ -212,6 +222,7 @@ func (l *Ledger) Add(s Stop) (merged Stop, isNew bool) {
 	})
 	isNew = len(l.Stops) == count
 	l.noteRestart(&merged)
+	merged.Survived = merged.Survived || l.MayHaveMigrated(merged) && l.migrations[s.Service].arrived
 	l.Stops = append(l.Stops, merged)
 	l.limitAlike(merged)
 	l.Stops = l.Stops[max(0, len(l.Stops)-maxStops):]

@@ -45,6 +45,10 @@ type Stop struct {
 	// RestartedOn is the node of the next run, or 0.
 	RestartedOn cluster.NodeID `json:"restarted_on,omitempty"`
 	RestartedAt int64          `json:"restarted_at,omitempty"`
+	// DestroyedAt is when the node itself has killed the guest, or 0. A node that was cut off reports that on its return.
+	DestroyedAt int64 `json:"destroyed_at,omitempty"`
+	// Survived is set if the guest had migrated away. Such a stop is never shown. It cancels other reports of the run.
+	Survived bool `json:"survived,omitempty"`
 	// Told lists the notification scripts that have reported the stop, sorted.
 	Told []string `json:"told,omitempty"`
 }
@@ -77,6 +81,7 @@ func (s Stop) SameRun(o Stop) bool {
 
 // merge combines two reports of one run. The result does not depend on their order, so the members converge.
 func (s Stop) merge(o Stop) Stop {
+	s.DestroyedAt, s.Survived = max(s.destroyedAt(), o.destroyedAt()), s.Survived || o.Survived
 	if o.Cause.compare(s.Cause) < 0 {
 		s.Cause = o.Cause
 	}
@@ -88,6 +93,13 @@ func (s Stop) merge(o Stop) Stop {
 	s.Noticed, s.Since, s.Seen = min(s.Noticed, o.Noticed), min(s.Since, o.Since), max(s.Seen, o.Seen)
 	s.Told = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Told, o.Told))))
 	return s
+}
+
+func (s Stop) destroyedAt() int64 {
+	if s.Kind == Destroyed {
+		return max(s.At, s.DestroyedAt)
+	}
+	return s.DestroyedAt
 }
 
 // compare orders causes totally, the better explanation first.

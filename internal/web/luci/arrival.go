@@ -24,7 +24,7 @@ func (a arrivals) with(past []cluster.Entry) arrivals {
 	next := arrivals{}
 	maps.Copy(next, a)
 	for _, e := range past {
-		moved := e.From != 0 && e.To != 0 && e.From != e.To
+		moved := e.From != 0 && e.To != 0 && e.From != e.To && e.Result == cluster.Success
 		if at := (placed{e.Service, e.To}); moved && e.Service != "" && !changedNothing(e) {
 			next[at] = max(next[at], e.Ended/1000)
 		}
