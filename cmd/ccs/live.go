@@ -20,6 +20,8 @@ type live struct {
 	config *conf.Config
 	state  cluster.Status
 	votes  cluster.VoteTable
+	// advice is what the latest precheck has found to be a likely slip. Unlike a warning, it never refuses a change.
+	advice []string
 }
 
 // shellOn connects to a host for commands that need its files or cmand's full API.
@@ -92,8 +94,11 @@ func (l *live) precheck(ctx context.Context, next []byte) (warnings []string, er
 		return nil, l.unanswered(err)
 	}
 	var problems []string
+	l.advice = nil
 	for i, f := range append(answer.Findings, answer.Effects...) {
 		switch {
+		case f.New:
+			l.advice = append(l.advice, f.Message)
 		case f.Severity == conf.Warning.String() && i < len(answer.Findings):
 			warnings = append(warnings, f.Message)
 		case f.Severity == conf.Error.String():

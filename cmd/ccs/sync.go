@@ -29,7 +29,7 @@ func (c *command) send(ctx context.Context, name, text string, activate bool) er
 // report prints the warnings among faults, and also the errors if withErrors is set.
 func (c *command) report(faults conf.Faults, withErrors bool) {
 	for _, f := range faults {
-		if f.Severity == conf.Warning || withErrors && f.Severity < conf.Warning {
+		if f.Severity == conf.Warning || f.New || withErrors && f.Severity < conf.Warning {
 			fmt.Fprintf(c.stderr, "%s: %s\n", f.Severity, f.Message)
 		}
 	}

@@ -260,6 +260,9 @@ func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []
 	for _, text := range warnings {
 		c.warn("%s", text)
 	}
+	for _, text := range l.advice {
+		fmt.Fprintf(c.stderr, "%s: %s\n", conf.Advice, text)
+	}
 	config, err := backup.Load(next)
 	switch {
 	case err != nil:
@@ -271,7 +274,7 @@ func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []
 	default:
 		c.println("Activated version %d.", config.Version)
 	}
-	return &live{l.shellHost, next, config, l.state, l.votes}, nil
+	return &live{l.shellHost, next, config, l.state, l.votes, nil}, nil
 }
 
 // effects describes an update as ccs_tool diff does.

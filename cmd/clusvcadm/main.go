@@ -175,6 +175,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	if q.verb == "" {
 		return c.usage(program)
 	}
+	c.warnOfOperands(q, node)
 	return c.dispatch(ctx, q, node)
 }
 

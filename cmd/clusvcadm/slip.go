@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
 )
 
@@ -121,6 +123,23 @@ func actionSlip(program string, action getopt.Option, others []getopt.Option, op
 		form += " -m " + operands[0] + "    # if that is a node; each service needs its own command"
 	}
 	return getopt.Surplus(append(operands, ignored...), 0, form)
+}
+
+// warnOfOperands tells a script of the names that an action on nodes ignores. The action goes ahead, as in earlier
+// releases. RHCS has none of these actions, so its output is not affected.
+func (c *command) warnOfOperands(q options, node *string) {
+	ignored := slices.DeleteFunc(slices.Clone(q.reboot.nodes), func(word string) bool { return node != nil && word == *node })
+	const onlyOne = "Each node needs its own command."
+	why := map[cluster.Verb]string{
+		cluster.MaintenanceOn:  "Maintenance mode turns failover off for the whole cluster. For one node, use --drain.",
+		cluster.MaintenanceOff: "Maintenance mode ends for the whole cluster. For one node, use --undrain.",
+		cluster.Rebalance:      "A rebalance applies to the whole cluster.",
+		cluster.Drain:          onlyOne,
+		cluster.Undrain:        onlyOne,
+	}[q.verb]
+	if len(ignored) > 0 && why != "" {
+		fmt.Fprintf(c.stderr, "Warning: ignoring %s. %s\n", getopt.Surplus(ignored, 0, "").Words, why)
+	}
 }
 
 // missingDash returns the slip of a long option with one dash, or of a first word without any.

@@ -54,3 +54,15 @@ func TestMaintenanceRejectsBadArguments(t *testing.T) {
 		}
 	}
 }
+
+func TestScriptIsToldOfAnIgnoredNode(t *testing.T) {
+	wiretest.Serve(t, verbRecorder{verbs: make(chan cluster.Verb, 9)}, true)
+	for args, want := range map[string]string{"--maintenance on host2": "whole cluster. For one node, use --drain", "-q host2 --maintenance off": "--undrain",
+		"--drain node1 host2": "its own command", "--drain node1 node1": "", "--maintenance on": "", "-d vm:web host2": ""} {
+		var out, errs strings.Builder
+		status := run(strings.Fields("clusvcadm "+args), &out, &errs)
+		if warned := strings.Contains(errs.String(), "ignoring"); status != 0 || warned != (want != "") || !strings.Contains(errs.String(), want) {
+			t.Errorf("%s: exit status %d, %q; want 0 and %q", args, status, &errs, want)
+		}
+	}
+}

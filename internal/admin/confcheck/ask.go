@@ -10,7 +10,7 @@ import (
 )
 
 // Ask returns cmand's findings about the text of a cluster.conf, sorted by position. The findings include the
-// effects on services and, if `advice` is true, advice about the file.
+// effects on services and, if `advice` is true, all advice about the file.
 //
 // If cmand is not running, denies the request or is an older release, Ask checks the text on h, using
 // whatever cluster state cmand provides.
@@ -27,7 +27,7 @@ func (h *Host) Ask(ctx context.Context, cmand *wire.Client, file string, text []
 		findings, effects = h.Check(ctx, proposal(ctx, cmand, doc))
 	}
 	if !advice {
-		findings = slices.DeleteFunc(findings, func(f conf.Fault) bool { return f.Severity == conf.Advice })
+		findings = slices.DeleteFunc(findings, func(f conf.Fault) bool { return f.Severity == conf.Advice && !f.New })
 	}
 	findings = append(findings, effects...)
 	if findings.Pushable() && !timedOut(unchecked) {
@@ -74,7 +74,7 @@ func fromWire(file string, findings []wire.Finding) (faults conf.Faults) {
 				severity = s
 			}
 		}
-		faults = append(faults, conf.Fault{File: file, Line: f.Line, Column: f.Column, Severity: severity, Message: f.Message})
+		faults = append(faults, conf.Fault{File: file, Line: f.Line, Column: f.Column, Severity: severity, Message: f.Message, New: f.New})
 	}
 	return faults
 }

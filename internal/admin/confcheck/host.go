@@ -74,6 +74,7 @@ func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) co
 	}
 	faults = append(faults, h.undefined(ctx, p, c, now)...)
 	faults = append(faults, staleRecords(p, c)...)
+	faults = append(faults, programs(p, c, now)...)
 	faults = append(faults, h.names(ctx, doc, c, now)...)
 	if _, err := h.Group(c.AdminGroup); err != nil && c.AdminGroup != "" {
 		faults = append(faults, doc.FaultAt(conf.Warning, "cman", "admin_group", c.AdminGroup,

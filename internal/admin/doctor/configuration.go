@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"slices"
 	"strconv"
 
+	"fangnetz/internal/admin/confcheck"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -36,7 +38,7 @@ func configuration(_ context.Context, h *host, out *notes) error {
 	if active, err := conf.Parse(h.File, h.ActiveText); err == nil {
 		faults = faults.Since(active.Check())
 	}
-	for _, f := range append(faults, doc.Advice()...) {
+	for _, f := range slices.Concat(faults, doc.Advice(), confcheck.MissingPrograms(doc, c)) {
 		out.report(severity(f.Severity), "ccs_tool check "+h.File, f.Position()+": "+f.Message)
 	}
 	out.fact("configuration", "config_version", strconv.Itoa(c.Version))

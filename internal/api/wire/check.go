@@ -26,6 +26,7 @@ type Finding struct {
 	Line     int    `json:"line,omitempty"` // 0 if it concerns the whole file
 	Column   int    `json:"column,omitempty"`
 	Message  string `json:"message"`
+	New      bool   `json:"new,omitempty"` // as in conf.Fault
 }
 
 // Check asks cmand to validate a cluster.conf.

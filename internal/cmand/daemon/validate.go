@@ -71,7 +71,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 
 func toWire(faults conf.Faults) (findings []wire.Finding) {
 	for _, f := range faults {
-		findings = append(findings, wire.Finding{Severity: f.Severity.String(), Line: f.Line, Column: f.Column, Message: f.Message})
+		findings = append(findings, wire.Finding{Severity: f.Severity.String(), Line: f.Line, Column: f.Column, Message: f.Message, New: f.New})
 	}
 	return findings
 }

@@ -38,6 +38,8 @@ type Fault struct {
 	Severity Severity
 	// Interim is set for a warning that a correct series of changes passes through.
 	Interim bool
+	// New is set for advice about a likely slip that the active configuration lacks. An update shows it.
+	New bool
 }
 
 // Position returns the position, such as "cluster.conf:12:9".
