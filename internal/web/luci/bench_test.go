@@ -56,7 +56,7 @@ func TestListIsDrawnOnce(t *testing.T) {
 
 // BenchmarkStatusPage runs clustat --check, and loads the Status and VMs pages over HTTPS from a luci in front of three
 // daemons with 1,000 running VMs. Every request meets a new status, so no list is cached. In the
-// second half, one node neither receives nor sends, and cannot be fenced.
+// second part, one node neither receives nor sends, and cannot be fenced. It is then lost.
 func BenchmarkStatusPage(b *testing.B) {
 	const vms, limit = 1000, 300 * time.Millisecond
 	c := daemontest.New(b, 2)
@@ -122,6 +122,9 @@ func BenchmarkStatusPage(b *testing.B) {
 	c.World.Break(3, true)
 	c.Net.Hang(3, true)
 	measure("silent-node", "did not answer in time", 1)
+	c.PowerOff(3)
+	time.Sleep(5 * time.Second) // until cmand has a forecast
+	measure("lost-node", "did not answer in time", 0)
 }
 
 // manyGuests is a large host on which so many domains are defined.
