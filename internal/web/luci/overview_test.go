@@ -268,6 +268,7 @@ func (w *workday) lostNode() {
 		w.screen(s.width, s.height, s.scheme, "/")
 		w.sees("#nodes", fmt.Sprint(len(lost), " services waiting"))
 		w.sees("#well", "script:backup")
+		w.sees("#well .critical", "cannot restart on another node")
 		w.sees(".warning .level", "Warning")
 		w.sees(".critical .level", "Critical")
 		w.looks("lost-" + s.scheme)
