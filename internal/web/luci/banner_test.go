@@ -45,7 +45,8 @@ func TestEveryAlarm(t *testing.T) {
 		if p.Status = f.Status; f.NoStatus != "" {
 			p = picture{err: errors.New(f.NoStatus)}
 		}
-		if text := statusText(t, p); strings.Count(text, strings.Join(strings.Fields(alarm.Format("", a.Lines(), 80)), " ")) != 1 || !strings.Contains(text, a.Action) || strings.Contains(text, "is healthy") {
+		text := strings.ReplaceAll(statusText(t, p), ". Details ", ". ") // that link stands between the headline and the facts
+		if strings.Count(text, strings.Join(strings.Fields(alarm.Format("", a.Lines(), 80)), " ")) != 1 || !strings.Contains(text, a.Action) || strings.Contains(text, "is healthy") {
 			t.Errorf("the page should show %q once, with advice:\n%s", a.Text, text)
 		}
 	})
