@@ -58,7 +58,7 @@ type newMirror struct {
 // address returns a node's name on the second cluster link, or else on the first.
 func (m *newMirror) address(side int) string {
 	c := m.live.config
-	node := c.Nodes[slices.Index(namesOf(c), m.sides[side].Node)]
+	node := c.NodeByName(m.sides[side].Node)
 	if c.HasSecondLink() && len(node.AltNames) > 0 {
 		return node.AltNames[0]
 	}

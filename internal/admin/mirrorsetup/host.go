@@ -19,10 +19,8 @@ import (
 	"time"
 
 	"fangnetz/internal/host/drbd"
-	"fangnetz/internal/host/lvm"
 	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/host/startguard"
-	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/blockdev"
@@ -139,8 +137,8 @@ func (q Request) checkDevice(ctx context.Context, r Reply) (blank bool, _ error)
 		if attached := s.Up && s.Disk != drbd.Diskless; err != nil || attached {
 			return false, err
 		}
-		found, err := lvm.Local(ctx, "wipefs --noheadings --output TYPE "+cluster.ShellWord(q.Device))
-		if err != nil || slices.Contains(strings.Fields(found), "drbd") {
+		found, err := overwrite.Signatures(ctx, q.Device)
+		if err != nil || slices.Contains(found, "drbd") {
 			return false, err
 		}
 	}

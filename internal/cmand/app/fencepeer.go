@@ -19,7 +19,7 @@ import (
 const (
 	// exitPeerFenced makes DRBD mark the peer as outdated and resume I/O. After exit status 1,
 	// I/O stays suspended and a promotion fails.
-	exitPeerFenced exitCode = 7
+	exitPeerFenced = exitCode(mirror.PeerDown)
 
 	linkInterval = 5 * time.Second
 )
@@ -28,7 +28,7 @@ const (
 // the handler only once, so a suspended Primary waits for cmand without a timeout.
 func awaitVerdict(ctx context.Context, client *wire.Client) error {
 	resource := os.Getenv("DRBD_RESOURCE")
-	for drbd.ReadMark(drbd.MarkDir, resource) != nil {
+	for drbd.ReadMark(resource) != nil {
 		answer, err := client.FencePeer(ctx, wire.FencePeerRequest{Resource: resource})
 		if err == nil && mirror.Verdict(answer.Status) == mirror.Unmanaged {
 			break

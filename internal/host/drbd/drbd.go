@@ -53,7 +53,7 @@ func Read(ctx context.Context) ([]Device, error) {
 	}
 	devices, err := Parse(text)
 	for i, d := range devices {
-		devices[i].Mark = ReadMark(MarkDir, d.Resource)
+		devices[i].Mark = ReadMark(d.Resource)
 	}
 	return devices, err
 }
@@ -126,7 +126,7 @@ func (d Device) Current() bool { return d.Disk == UpToDate || d.Client && d.HasD
 // outdated.
 func (d Device) Isolated() bool {
 	unknown := func(p Peer) bool {
-		return !p.Connected() && !p.Client && !slices.Contains([]string{"Outdated", "Inconsistent", "Diskless"}, p.Disk)
+		return !p.Connected() && !p.Client && !slices.Contains([]string{Outdated, Inconsistent, Diskless}, p.Disk)
 	}
 	// A resource that has lost its network configuration lists no peer.
 	return !slices.ContainsFunc(d.Peers, Peer.servesData) && (len(d.Peers) == 0 || slices.ContainsFunc(d.Peers, unknown))

@@ -26,8 +26,8 @@ type Mark struct {
 }
 
 // ReadMark returns nil if cmand does not manage a resource.
-func ReadMark(dir, resource string) *Mark {
-	text, err := os.ReadFile(filepath.Join(dir, resource))
+func ReadMark(resource string) *Mark {
+	text, err := os.ReadFile(filepath.Join(MarkDir, resource))
 	if err != nil {
 		return nil
 	}
@@ -39,11 +39,11 @@ func ReadMark(dir, resource string) *Mark {
 }
 
 // Write stores the mark. On a full file system it leaves an empty file, which still says that cmand manages the resource.
-func (m Mark) Write(dir, resource string) error {
+func (m Mark) Write(resource string) error {
 	m.Format = markFormat
 	text, _ := json.Marshal(m) // strings and numbers cannot fail
-	file := filepath.Join(dir, resource)
-	if err := errors.Join(os.MkdirAll(dir, 0o755), atomicfile.Replace(file, text, 0o644)); err != nil {
+	file := filepath.Join(MarkDir, resource)
+	if err := errors.Join(os.MkdirAll(MarkDir, 0o755), atomicfile.Replace(file, text, 0o644)); err != nil {
 		return errors.Join(err, os.WriteFile(file, nil, 0o644))
 	}
 	return nil

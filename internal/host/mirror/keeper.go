@@ -123,7 +123,7 @@ func (k *Keeper) update(r *resource, change func()) {
 	case !r.managed && r.stored != nil:
 		os.Remove(filepath.Join(drbd.MarkDir, r.name)) // the handler also asks whether the resource is managed
 		r.mark, r.stored = drbd.Mark{}, nil
-	case r.managed && changed && r.mark.Write(drbd.MarkDir, r.name) == nil: // the next round repeats a failed write
+	case r.managed && changed && r.mark.Write(r.name) == nil: // the next round repeats a failed write
 		r.stored = new(r.mark)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -91,7 +90,7 @@ func (k *Keeper) register(in Inventory) {
 	for _, name := range names {
 		if k.resources[name] == nil {
 			r := &resource{name: name, turn: make(chan struct{}, 1)}
-			if r.stored = drbd.ReadMark(drbd.MarkDir, name); r.stored != nil {
+			if r.stored = drbd.ReadMark(name); r.stored != nil {
 				r.mark, r.managed = *r.stored, true
 			}
 			k.resources[name] = r
@@ -107,11 +106,12 @@ func (k *Keeper) describe(r *resource, in Inventory, fresh bool) {
 		return
 	}
 	r.config, r.vms = k.files.resources[i], nil
-	for _, vm := range slices.Sorted(maps.Keys(in.Disks)) {
-		if slices.ContainsFunc(in.Disks[vm], r.config.Has) {
+	for vm, paths := range in.Disks {
+		if slices.ContainsFunc(paths, r.config.Has) {
 			r.vms = append(r.vms, vm)
 		}
 	}
+	slices.Sort(r.vms)
 	users := len(r.vms)
 	if r.holds > 0 || r.mark.Promoted { // the VM's record does not list it yet, or no longer
 		users = max(1, users)

@@ -40,11 +40,17 @@ func contentOf(ctx context.Context, device string) (string, error) {
 	case isQuorumDisk(device):
 		return "a quorum disk", nil
 	}
-	found, err := lvm.Local(ctx, "PATH=$PATH:/usr/sbin:/sbin wipefs --noheadings --output TYPE "+cluster.ShellWord(device))
-	if found == "" && looksEncrypted(first) {
+	found, err := Signatures(ctx, device)
+	if len(found) == 0 && looksEncrypted(first) {
 		return "possibly encrypted", nil
 	}
-	return strings.Join(slices.Compact(strings.Fields(found)), ", "), err
+	return strings.Join(found, ", "), err
+}
+
+// Signatures returns the types of the signatures that wipefs finds on a device.
+func Signatures(ctx context.Context, device string) ([]string, error) {
+	found, err := lvm.Local(ctx, "PATH=$PATH:/usr/sbin:/sbin wipefs --noheadings --output TYPE "+cluster.ShellWord(device))
+	return slices.Compact(strings.Fields(found)), err
 }
 
 func isQuorumDisk(path string) bool {

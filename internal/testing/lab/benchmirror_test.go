@@ -2,7 +2,6 @@ package lab
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -16,11 +15,11 @@ func BenchmarkMirror(b *testing.B) {
 	r := newMirrorRig(b, 2)
 	r.setUp(b)
 	r.addGuest(b, r.host2, "web", r.addMirror(b, "web"), false)
-	times := map[string][]float64{}
+	times := samples{}
 	measure := func(what string, do func()) {
 		began := time.Now()
 		do()
-		times[what] = append(times[what], time.Since(began).Seconds()/float64(r.clock.slowdown))
+		times.add(what+"-s", time.Since(began).Seconds()/float64(r.clock.slowdown))
 	}
 	for _, mode := range slices.Repeat([]string{"manual", "manage"}, 3) {
 		r.useMode(b, mode)
@@ -36,18 +35,15 @@ func BenchmarkMirror(b *testing.B) {
 		r.migrate(b, "web", r.host2)
 		r.awaitOrder(b, "web")
 	}
-	times["held-1-resource"] = r.holdTimes(b, 1)
+	times["held-1-resource-s"] = r.holdTimes(b, 1)
 	for i := range 9 {
 		name := fmt.Sprint("disk", i)
 		path := r.addMirror(b, name)
 		r.sh(b, r.pair[i%2], "drbdadm primary "+name+"; sleep 9999 3>"+path+" </dev/null >/dev/null 2>&1 &")
 	}
-	times["held-10-resources"] = r.holdTimes(b, 10)
+	times["held-10-resources-s"] = r.holdTimes(b, 10)
 	r.judge(b, "web")
-	for _, what := range slices.Sorted(maps.Keys(times)) {
-		b.Logf("%s: %.1f", what, times[what])
-		b.ReportMetric(slices.Sorted(slices.Values(times[what]))[len(times[what])/2], what+"-s")
-	}
+	times.report(b)
 }
 
 func (r *mirrorRig) useMode(b *testing.B, mode string) {
