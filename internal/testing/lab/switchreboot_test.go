@@ -65,8 +65,8 @@ func TestSwitchReboot(t *testing.T) {
 	p := defaultCluster(t, 3)
 	p.rebootSwitch(t, 15*time.Second, 5*time.Second, false, p.host1, func() {
 		awaitMatch(t, p.host1, `no quorum; its services are stopped hard at \d\d:.*: this node cannot reach .*cman_tool expected`, "clustat", "--check")
-		for _, command := range []string{"clustat", "clusvcadm -r vm:vm1"} {
-			awaitMatch(t, p.host1, "(keep running until|are stopped hard at)", "sh", "-c", typed(command))
+		for command, want := range map[string]string{"clustat": "are stopped hard at", "clusvcadm -r vm:vm1": "keep running until"} {
+			awaitMatch(t, p.host1, want, "sh", "-c", typed(command))
 		}
 		p.endUnit(t, p.host2)
 		p.startUnit(t, p.host2)
