@@ -62,7 +62,8 @@ func (k *Keeper) FencePeer(ctx context.Context, name string) (Verdict, error) {
 		if !f.Primary {
 			return Unchanged, nil
 		}
-		if mayFence(f.claim, refusal, k.Self < peer, time.Since(since)) && k.fence(ctx, r, peer) {
+		due := func(f facts) bool { return mayFence(f.claim, refusal, k.Self < peer, time.Since(since)) }
+		if due(f) && k.fence(ctx, r, peer, due) {
 			return PeerDown, nil
 		}
 		isOpen = false
@@ -88,12 +89,12 @@ func (k *Keeper) awaitDown(ctx context.Context, peer cluster.NodeID, f facts) {
 	}
 }
 
-// fence fences a member if the resource still waits for it, and reports whether that has succeeded.
-func (k *Keeper) fence(ctx context.Context, r *resource, peer cluster.NodeID) bool {
+// fence fences a member if the resource still waits for it and the fencing is still due, and reports whether that has succeeded.
+func (k *Keeper) fence(ctx context.Context, r *resource, peer cluster.NodeID, due func(facts) bool) bool {
 	k.fencing.Lock()
 	defer k.fencing.Unlock()
 	f, err := k.look(ctx, r)
-	if waits := f.Primary && f.Suspended && !f.Connected; err != nil || !waits || f.peer != Member {
+	if waits := f.Primary && f.Suspended && !f.Connected; err != nil || !waits || f.peer != Member || !due(f) {
 		return false
 	}
 	err = k.Cluster.Fence(ctx, peer)
