@@ -27,7 +27,14 @@ type Device struct {
 	Suspended      bool
 	Peers          []Peer
 	Size           int64 // in KiB
+	Activity       Activity
 	Mark           *Mark // nil unless cmand manages the resource
+}
+
+// Activity describes DRBD's requests to the local disk.
+type Activity struct {
+	Pending   bool
+	Completed int64 // in KiB
 }
 
 // Peer is another node's replica, as this node sees it.
@@ -86,7 +93,8 @@ func Parse(text string) (devices []Device, err error) {
 	for _, o := range objects["device"] {
 		r := find("resource", o, "name")
 		d := Device{Path: "/dev/drbd" + o["minor"], Resource: o["name"], Role: r["role"], Disk: o["disk"],
-			Client: o["client"] == "yes", Suspended: r["suspended"] != "" && r["suspended"] != "no", Size: number(o["size"])}
+			Client: o["client"] == "yes", Suspended: r["suspended"] != "" && r["suspended"] != "no", Size: number(o["size"]),
+			Activity: Activity{Pending: number(o["lower-pending"]) > 0, Completed: number(o["read"]) + number(o["written"])}}
 		for _, c := range objects["connection"] {
 			if c["name"] == d.Resource {
 				c["volume"] = o["volume"]

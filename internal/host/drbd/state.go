@@ -29,7 +29,8 @@ type State struct {
 	Disk, PeerDisk         string   // the worst of all volumes
 	Current                []string // the devices that are UpToDate
 	Syncing                bool
-	Percent                int // of the data that both nodes have, while Syncing
+	Percent                int      // of the data that both nodes have, while Syncing
+	Activity               Activity // of the volumes that have pending requests
 }
 
 // StateOf returns the state of one resource.
@@ -52,6 +53,9 @@ func StateOf(devices []Device, resource string) (s State) {
 		s.Syncing = s.Syncing || strings.Contains(p.Replication, "Sync") || strings.HasPrefix(p.Replication, "WFBitMap")
 		if d.Disk == UpToDate {
 			s.Current = append(s.Current, d.Path)
+		}
+		if d.Activity.Pending {
+			s.Activity = Activity{true, s.Activity.Completed + d.Activity.Completed}
 		}
 		size, missing = size+d.Size, missing+p.OutOfSync
 	}

@@ -106,6 +106,22 @@ func (f facts) link() cluster.MirrorState {
 	return cluster.MirrorDisconnected
 }
 
+// hangTime is the kernel's default timeout of a disk command. DRBD itself waits for its disk without a limit.
+const hangTime = 30 * time.Second
+
+// diskWatch notices a local disk that completes no request. That only raises an alarm.
+type diskWatch struct {
+	seen  drbd.Activity
+	since time.Time
+}
+
+func (w diskWatch) next(s drbd.State, now time.Time) (_ diskWatch, hung bool) {
+	if waits := s.Activity.Pending && s.Activity == w.seen && !s.Suspended; !waits {
+		w = diskWatch{s.Activity, now}
+	}
+	return w, now.Sub(w.since) >= hangTime
+}
+
 // doubts returns the next value of facts.doubted. DRBD keeps calling a replica UpToDate while the peer continues
 // without it, if this node has left the cluster, or was fenced without a reset. Neither leaves a guest running.
 func (f facts) doubts(wasAbsent bool) bool {

@@ -213,3 +213,25 @@ func TestManages(t *testing.T) {
 		}
 	}
 }
+
+func TestDiskWatch(t *testing.T) {
+	for name, c := range map[string]struct {
+		pending, suspended bool
+		perSecond          int64
+		hangs              bool
+	}{
+		"idle":      {},
+		"busy":      {pending: true, perSecond: 4},
+		"suspended": {pending: true, suspended: true},
+		"hung":      {pending: true, hangs: true},
+	} {
+		w, hung := diskWatch{}, false
+		for second := range int64(60) {
+			s := drbd.State{Suspended: c.suspended, Activity: drbd.Activity{Pending: c.pending, Completed: second * c.perSecond}}
+			w, hung = w.next(s, time.Unix(second, 0))
+			if hung != (c.hangs && second >= 30) {
+				t.Fatalf("%s: hung = %t after %d s", name, hung, second)
+			}
+		}
+	}
+}

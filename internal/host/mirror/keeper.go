@@ -102,6 +102,7 @@ type record struct {
 	raised  bool
 	raiseAt time.Time // of the next attempt
 	tending bool
+	disk    diskWatch
 	failure string // the last one that was logged
 }
 

@@ -61,10 +61,7 @@ func (k *Keeper) round(ctx context.Context) (replicas []cluster.Replica, _ error
 				r.tending = true
 				go k.tend(ctx, r, raise) // one hung disk must not delay the other resources
 			}
-			replica := cluster.Replica{Resource: r.name, Data: f.data(), Link: f.link(), Percent: f.Percent}
-			if r.problem != "" {
-				replica.Problem = strings.ToValidUTF8("DRBD resource "+r.name+" "+r.problem, "")
-			}
+			replica := r.report(f)
 			for _, vm := range r.vms {
 				replica.Service = "vm:" + vm
 				replicas = append(replicas, replica)
@@ -72,6 +69,20 @@ func (k *Keeper) round(ctx context.Context) (replicas []cluster.Replica, _ error
 		})
 	}
 	return replicas, nil
+}
+
+// report returns the state of this node's replica. The caller holds Keeper.mu.
+func (r *resource) report(f facts) cluster.Replica {
+	replica := cluster.Replica{Resource: r.name, Data: f.data(), Link: f.link(), Percent: f.Percent}
+	watch, hung := r.disk.next(f.State, time.Now())
+	r.disk = watch
+	switch {
+	case hung:
+		replica.Link, replica.Problem = cluster.MirrorDiskHung, "the disk of DRBD resource "+r.name+" does not respond"
+	case r.problem != "":
+		replica.Problem = strings.ToValidUTF8("DRBD resource "+r.name+" "+r.problem, "")
+	}
+	return replica
 }
 
 // tend brings a resource up, or carries out facts.upkeep.

@@ -22,6 +22,9 @@ func (l *lister) mirrors() {
 		for _, m := range s.Mirrors {
 			status := "drbdadm status " + cluster.ShellWord(m.Resource)
 			switch {
+			case m.State == cluster.MirrorDiskHung:
+				a := l.addService(MirrorDegraded, s.Name, s.Name+" may be unable to write: "+m.Problem)
+				a.Action, a.Command = "See dmesg on that node. DRBD continues with the other copy when the kernel reports an I/O error.", status
 			case m.Problem != "":
 				l.addService(MirrorDegraded, s.Name, s.Name+" is not protected: "+m.Problem).Action = "Correct the configuration of DRBD."
 			case m.GoodCopies == 0:

@@ -11,7 +11,7 @@ type Replica struct {
 	Data              ReplicaData
 	Link              MirrorState // as this node sees it
 	Percent           int         `json:",omitempty"`
-	Problem           string      `json:",omitempty"` // of its configuration
+	Problem           string      `json:",omitempty"` // of its configuration, or a hung disk
 }
 
 // ReplicaData says how new the data of a replica is.
@@ -33,13 +33,14 @@ const (
 	MirrorInSync       MirrorState = "in_sync"
 	MirrorSyncing      MirrorState = "resynchronizing"
 	MirrorDiskFailed   MirrorState = "disk_failed"
+	MirrorDiskHung     MirrorState = "disk_hung"
 	MirrorDisconnected MirrorState = "disconnected"
 	MirrorStandAlone   MirrorState = "standalone"
 	MirrorDown         MirrorState = "down"
 )
 
 // mirrorStates puts the state that explains the most last.
-var mirrorStates = []MirrorState{MirrorInSync, MirrorDisconnected, MirrorSyncing, MirrorStandAlone, MirrorDiskFailed, MirrorDown}
+var mirrorStates = []MirrorState{MirrorInSync, MirrorDisconnected, MirrorSyncing, MirrorStandAlone, MirrorDiskFailed, MirrorDown, MirrorDiskHung}
 
 // Mirror is the status of one DRBD resource of a VM.
 type Mirror struct {
@@ -50,7 +51,7 @@ type Mirror struct {
 	Node    NodeID      `json:"node"`
 	Data    ReplicaData `json:"data"`
 	Percent int         `json:"percent,omitempty"` // of a resynchronization
-	Problem string      `json:"problem,omitempty"` // why a node would not promote it
+	Problem string      `json:"problem,omitempty"` // why a node cannot use it
 }
 
 // With adds the report of a member. Of two equal copies, that of the VM's owner counts.
@@ -80,6 +81,7 @@ func (m Mirror) Describe() string {
 		MirrorInSync:       " is in sync",
 		MirrorSyncing:      fmt.Sprintf(" is resynchronizing (%d%% in sync)", m.Percent),
 		MirrorDiskFailed:   " has lost a disk",
+		MirrorDiskHung:     " waits for a disk",
 		MirrorDisconnected: " is disconnected",
 		MirrorStandAlone:   " does not try to connect",
 		MirrorDown:         " is down on a node",

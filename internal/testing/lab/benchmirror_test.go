@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"fangnetz/internal/host/drbd"
 )
 
 // BenchmarkMirror alternates between drbd="manage" and two permanent Primaries on one pair, and then breaks the link
@@ -22,7 +20,9 @@ func BenchmarkMirror(b *testing.B) {
 		times.add(what+"-s", time.Since(began).Seconds()/float64(r.clock.slowdown))
 	}
 	for _, mode := range slices.Repeat([]string{"manual", "manage"}, 3) {
-		r.useMode(b, mode)
+		if mode == "manual" {
+			r.useTwoPrimaries(b)
+		}
 		for _, to := range []*Host{r.host1, r.host2, r.host1, r.host2} {
 			r.sleep(4 * time.Second)
 			measure("migration-"+mode, func() { r.migrate(b, "web", to) })
@@ -44,14 +44,6 @@ func BenchmarkMirror(b *testing.B) {
 	times["held-10-resources-s"] = r.holdTimes(b, 10)
 	r.judge(b, "web")
 	times.report(b)
-}
-
-func (r *mirrorRig) useMode(b *testing.B, mode string) {
-	if mode == "manual" {
-		r.sh(b, r.host1, "ccs --change rm drbd=manual")
-		r.both(b, "while test -e "+drbd.MarkDir+"/web; do sleep 1; done; drbdadm net-options --protocol=C --allow-two-primaries=yes web")
-		r.both(b, "drbdadm primary web")
-	}
 }
 
 // holdTimes cuts the link, and returns how long each resource has held its I/O after DRBD noticed that.

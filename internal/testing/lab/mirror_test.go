@@ -32,6 +32,8 @@ var mirrorEvents = []mirrorEvent{
 	{name: "administrator", play: (*mirrorRig).repairByHand, restarts: "web"},
 	{name: "refused devices", play: (*mirrorRig).refuseDevices},
 	{name: "disk fails", play: (*mirrorRig).failDisk},
+	{name: "disk stalls", play: (*mirrorRig).stallDisk},
+	{name: "conversion", play: (*mirrorRig).convert},
 	{name: "power loss", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host2); r.wantOn(t, r.host1, "web", "db") }, restarts: "db", victim: 2},
 	{name: "hang", play: func(r *mirrorRig, t *testing.T) { r.hang(t, r.host1); r.wantOn(t, r.host2, "web", "db") }, restarts: "web", victim: 1},
 	{name: "link and then owner", play: (*mirrorRig).loseLinkAndOwner, restarts: "web", victim: 1},
@@ -183,6 +185,19 @@ func (r *mirrorRig) failDisk(t *testing.T) {
 	r.wantOn(t, r.host2, "web")
 	r.sh(t, r.host2, "drbdadm resume-sync all")
 	r.until(t, "web returns", func() bool { return r.last("web").host == r.host1 })
+}
+
+func (r *mirrorRig) stallDisk(t *testing.T) {
+	r.sh(t, r.host1, "dmsetup suspend --nolockfs vms-web")
+	r.awaitAlarm(t, r.host2, "vm:web may be unable to write: on host1.*does not respond")
+	r.sh(t, r.host1, "dmsetup resume vms-web")
+}
+
+// convert goes to two permanent Primaries, and back as cluster-storage(5) says.
+func (r *mirrorRig) convert(t *testing.T) {
+	r.useTwoPrimaries(t)
+	r.migrate(t, "web", r.host2)
+	r.sh(t, r.host1, "drbdadm role web | grep Primary/Primary; ccs --change rm drbd=manage")
 }
 
 // wantWaiting checks that a host with quorum refuses to start web.

@@ -13,6 +13,9 @@ while [ -e /var/log/hold ] && grep -q perform3_done /run/libvirt/qemu/web.xml; d
 exec /usr/sbin/drbdsetup "$@"
 `
 
+// untilTransfer polls without starting programs, which would starve the migration on an emulated host.
+const untilTransfer = `bash -c 'exec 3< <(sleep 600 2>&-); until [[ $(</run/libvirt/qemu/web.xml) = *perform3* || -e /var/log/ended ]]; do read -u 3 -t 0.2; done; kill $!'`
+
 // The moments at which a fault strikes the migration of web to host2.
 const (
 	inTransfer     = "in the transfer"
@@ -40,7 +43,8 @@ func migrationFaults() (events []mirrorEvent) {
 			events = append(events, e)
 		}
 	}
-	return events
+	adjust := mirrorEvent{play: func(r *mirrorRig, t *testing.T) { r.both(t, "drbdadm adjust web || true") }} // DRBD may refuse
+	return append(events, mirrorEvent{name: "drbdadm adjust", play: func(r *mirrorRig, t *testing.T) { r.strikeMigration(t, beforeHandover, adjust) }})
 }
 
 func (r *mirrorRig) strikeMigration(t *testing.T, moment string, fault mirrorEvent) {
@@ -52,7 +56,7 @@ func (r *mirrorRig) strikeMigration(t *testing.T, moment string, fault mirrorEve
 	}
 	r.sh(t, r.host1, prepare+"; set +ex; (clusvcadm -M vm:web -m "+r.host2.FQDN()+"; touch /var/log/ended) >/var/log/migration 2>&1 &")
 	if moment == inTransfer {
-		r.sh(t, r.host1, "until grep -q perform3 /run/libvirt/qemu/web.xml; do sleep 0.2; done; sleep 1; grep Primary/Primary /proc/drbd")
+		r.sh(t, r.host1, untilTransfer+"; sleep 1; grep Primary/Primary /proc/drbd")
 	} else {
 		r.awaitSignal(t, r.host1, "held")
 	}

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/host/drbd"
 )
 
 // mirrorRig is a pair of emulated hosts that have a local disk each, and no shared one.
@@ -166,6 +168,13 @@ func (r *mirrorRig) awaitOrder(t testing.TB, vms ...string) {
 func (r *mirrorRig) migrate(t testing.TB, vm string, to *Host) {
 	t.Helper()
 	r.sh(t, r.host1, "clusvcadm -M vm:"+vm+" -m "+to.FQDN())
+}
+
+// useTwoPrimaries ends the management of DRBD, and promotes web on both hosts.
+func (r *mirrorRig) useTwoPrimaries(t testing.TB) {
+	r.sh(t, r.host1, "ccs --change rm drbd=manual")
+	r.both(t, "while test -e "+drbd.MarkDir+"/web; do sleep 1; done; drbdadm net-options --protocol=C --allow-two-primaries=yes web")
+	r.both(t, "drbdadm primary web")
 }
 
 var suspension = regexp.MustCompile(`\[ *([\d.]+)\] drbd (\S+): .*susp\( (\d) ->`)

@@ -53,3 +53,23 @@ func TestLoadMetrics(t *testing.T) {
 func (f *fake) WhatIf(context.Context, []string) (cluster.Forecast, error) {
 	return cluster.Forecast{}, nil
 }
+
+func TestMirrorMetrics(t *testing.T) {
+	l := start(t)
+	l.mu.Lock()
+	l.status.Services = []cluster.Service{{Name: "vm:a", Mirrors: []cluster.Mirror{
+		{Resource: "root", State: cluster.MirrorInSync, GoodCopies: 2},
+		{Resource: "data", State: cluster.MirrorSyncing, GoodCopies: 1, Percent: 40}}}}
+	l.mu.Unlock()
+	text := scrape(t, l.client)
+	for line, want := range map[string]bool{
+		`good_copies{resource="root",service="vm:a"} 2`:  true,
+		`good_copies{resource="data",service="vm:a"} 1`:  true,
+		`sync_ratio{resource="data",service="vm:a"} 0.4`: true,
+		`sync_ratio{resource="root"`:                     false,
+	} {
+		if strings.Contains(text, "\nfangnetz_vm_mirror_"+line) != want {
+			t.Errorf("%s: want present = %t", line, want)
+		}
+	}
+}
