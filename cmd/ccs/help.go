@@ -42,7 +42,8 @@ The whole cluster:
       --startall, --stopall    Start or stop all nodes
       --setwitness [<path>|none]
                                Give a running pair a witness, or move it
-      --savecluster <file>     Back up cluster.conf, the intent and the VM records
+      --savecluster <file>     Back up cluster.conf, the VM records, and what is
+                               disabled, frozen or drained
       --restorecluster <file>  Install a backup on all nodes of a stopped cluster
 
 Options of --setup, --joinnode, --addbmc, --change and --setwitness:

@@ -18,15 +18,15 @@ func TestSetupWithoutBMCs(t *testing.T) {
 	r.want(1, "--setup a n1 n2=b2 --no-bmc --witness none"+login, "can fence n1 only if the pair has a witness")
 	r.faults = []string{"nowatchdog n2"}
 	r.want(1, "-i "+setupThreeBare, "nothing was changed", "n2: it needs a watchdog device")
-	r.want(0, "--setup a n1 n2=b2 n3 --no-bmc --dry-run"+login, "or has none (n1, n3), its guests restart after 217 s")
+	r.want(0, "--setup a n1 n2=b2 n3 --no-bmc --dry-run"+login, "without one (n1, n3) fails, its guests restart after 217 s")
 	r.wantSteps()
 
 	r.faults = []string{"alarm n3"}
 	r.want(1, setupThreeBare, "n3 is a member, but nothing can fence it")
 	r.faults = nil
-	r.want(0, setupThreeBare, "up to 180 s; if a host fails, its guests restart after 217 s", "ccs --addbmc", "at least 110 s", "No change")
+	r.want(0, setupThreeBare, "up to 180 s.\nIf a host fails, its guests restart after 217 s", "ccs --addbmc", "at least 110 s", "No change")
 	r.wantActive("fence_watchdog", "power", "password")
-	r.want(0, "--change rm outage_timeout=100", "up to 100 s; if a host fails, its guests restart after 136 s")
+	r.want(0, "--change rm outage_timeout=100", "up to 100 s.\nIf a host fails, its guests restart after 136 s")
 }
 
 func TestNodesWithoutBMCsComeAndGo(t *testing.T) {
@@ -35,7 +35,7 @@ func TestNodesWithoutBMCsComeAndGo(t *testing.T) {
 	r.want(1, "--joinnode n3 --no-bmc", "n3: it needs a watchdog device")
 	r.wantSteps()
 	r.faults = nil
-	r.want(0, "--joinnode n3 --no-bmc", "or has none (n3)", "n3 has joined")
+	r.want(0, "--joinnode n3 --no-bmc", "without one (n3) fails", "n3 has joined")
 
 	r.steps = nil
 	r.want(1, "--retirenode n2", "nothing was changed", "can fence n3 only if the pair has a witness")
@@ -88,7 +88,7 @@ func TestAddBMC(t *testing.T) {
 	r.wantSteps()
 
 	r.faults = nil
-	r.want(0, "--addbmc N1=b1"+login, "or has none (n2, n3)")
+	r.want(0, "--addbmc N1=b1"+login, "without one (n2, n3) fails")
 	r.want(1, "--addbmc n2=b1"+login, "already the address of a fence device")
 	r.want(1, "--addbmc n1=b4"+login, "ccs --change fencedevice:bmc1")
 	r.want(0, "--addbmc n1=b1 n2=b2 n3=b3"+login, "is right for n3;")

@@ -46,7 +46,7 @@ func (c *command) changeLive(ctx context.Context, old *live, object string, valu
 	}
 	c.printIf(!changed, "No change.")
 	if trade := l.config.OutageTrade(); trade != "" && trade != old.config.OutageTrade() {
-		c.println("With these settings, %s.", trade)
+		c.printTrade(trade)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/admin/witness"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
@@ -159,14 +160,21 @@ func (c *command) stateTrade(text []byte) {
 	if err != nil || config.OutageTrade() == "" {
 		return
 	}
-	c.println("With these settings, %s.", config.OutageTrade())
+	c.printTrade(config.OutageTrade())
 	if len(config.FencedOnlyByWatchdog()) == 0 {
-		c.println("To change that, run %s.", conf.ChangeOutageTimeout)
+		c.println("To change these times, run %s.", conf.ChangeOutageTimeout)
 		return
 	}
 	c.println("To shorten the failover, add BMCs with ccs --addbmc NODE=BMC.")
 	if shortest := config.ShortestWatchdogFailover(); shortest < config.WatchdogFailover() {
 		c.println("Or lower both times with %s; the failover takes at least %.0f s.", conf.ChangeOutageTimeout, shortest.Round(time.Second).Seconds())
+	}
+}
+
+// printTrade prints each sentence of conf.Config.OutageTrade on its own line.
+func (c *command) printTrade(trade string) {
+	for _, line := range alarm.Sentences(trade) {
+		c.println("%s", line.Text)
 	}
 }
 

@@ -46,7 +46,7 @@ func TestSetupChoosesAWitness(t *testing.T) {
 	r := newRack(t, nil)
 	r.want(0, setupPair+" --dry-run", "the hosts share no mount", "ccs --setwitness", `stale_state="wait"`)
 	path := r.addShare()
-	r.want(0, setupPair+" --dry-run", "The witness is "+path, "up to 180 s, or 40 s if", "restart after 214 s", `witness="1"`)
+	r.want(0, setupPair+" --dry-run", "The witness is "+path, "up to 180 s.\nA host that loses both", "fenced after 40 s", "restart after 214 s", `witness="1"`)
 	r.want(0, setupPair+" --dry-run --witness none", "has no witness", `two_node="1"`)
 	r.faults = []string{"clock n2"}
 	r.want(1, setupPair, "nothing was changed")

@@ -34,31 +34,32 @@ func (c *Config) Grace() time.Duration {
 	return max(c.FenceDaemon.PostFailDelay, min(inquiries, c.OutageTimeout))
 }
 
-// OutageTrade states what the value of outage_timeout gains and costs. It returns "" if the setting is absent and no
-// node has a fence_watchdog method, or if no node can lose quorum.
+// OutageTrade states what the value of outage_timeout gains and costs. Its clauses are separated by semicolons, and each
+// can stand as a sentence. It returns "" if the setting is absent and no node has a fence_watchdog method, or if no node
+// can lose quorum.
 func (c *Config) OutageTrade() string {
 	byWatchdog := slices.ContainsFunc(c.Nodes, c.ReliesOnWatchdog)
 	if len(c.Nodes) < 2 || c.OutageTimeout == 0 && !byWatchdog {
 		return ""
 	}
-	text := fmt.Sprintf("guests keep running through a network outage of up to %.0f s", c.OutageTimeout.Seconds())
+	text := fmt.Sprintf("the guests survive a network outage of up to %.0f s", c.OutageTimeout.Seconds())
 	bare := c.FencedOnlyByWatchdog()
 	switch grace := c.Grace().Seconds(); {
 	case c.OutageTimeout == 0:
 		text = "a node destroys its guests when it loses quorum, as in a reboot of the switch"
 	case c.TwoNode:
-		text += " that includes the fence devices"
+		text += " only if the fence devices are unreachable too"
 	case len(bare) == len(c.Nodes), c.Grace() == c.OutageTimeout:
 	case c.HasWitness():
-		text += fmt.Sprintf(", or %.0f s if it cuts one host off the witness too, but not its fence device", grace)
+		text += fmt.Sprintf("; a host that loses both the cluster and the witness is fenced after %.0f s if its fence device answers", grace)
 	default:
-		text += fmt.Sprintf(", or %.0f s if it cuts off one host, but not its fence device", grace)
+		text += fmt.Sprintf("; a host that is cut off from the others is fenced after %.0f s if its fence device answers", grace)
 	}
-	failure := "a host fails together with its fence device"
+	failure := "a host and its fence device lose power"
 	if len(bare) == len(c.Nodes) {
 		failure = "a host fails"
 	} else if len(bare) > 0 {
-		failure += ", or has none (" + strings.Join(bare, ", ") + ")"
+		failure += ", or a host without one (" + strings.Join(bare, ", ") + ") fails"
 	}
 	if byWatchdog {
 		text += fmt.Sprintf("; if %s, its guests restart after %.0f s", failure, c.WatchdogFailover().Round(time.Second).Seconds())

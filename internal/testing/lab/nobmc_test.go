@@ -27,7 +27,7 @@ func noBMCCluster(t *testing.T, nodes int) *witnessPair {
 	var err error
 	p.conf, err = backup.Load([]byte(run(t, p.host1, "cat", confFile)))
 	must(t, err)
-	if want := fmt.Sprintf("if a host fails, its guests restart after %.0f s", p.conf.WatchdogFailover().Seconds()); !strings.Contains(printed, want) {
+	if want := fmt.Sprintf("If a host fails, its guests restart after %.0f s", p.conf.WatchdogFailover().Seconds()); !strings.Contains(printed, want) {
 		t.Errorf("ccs --setup prints\n%swant %q", printed, want)
 	}
 	for _, w := range p.guests {
