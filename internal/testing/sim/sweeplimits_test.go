@@ -27,11 +27,11 @@ var limitRows = []limitRow{
 	{"Write access to a system disk", waitsOrOff, func(j *judge, h guestHarm) bool {
 		return j.hit(h.host, "sysdisk") && (len(j.strikes) == 2 || j.op.name == "add" && h.kind == switchedOff)
 	}},
-	{"A host, during maintenance", []harmKind{stayedDown, shutDown}, func(j *judge, h guestHarm) bool {
+	{"A host fails during the maintenance of another", []harmKind{stayedDown, shutDown}, func(j *judge, h guestHarm) bool {
 		winnerDrained := j.nodes() == 2 && j.has("link") && j.drained(j.s.hosts[0])
 		return j.during("drain", "undrain", "reboot", "rolling") && (!h.usable || winnerDrained)
 	}},
-	{"A host of a pair, while the other reboots", waits, func(j *judge, h guestHarm) bool {
+	{"A host of a pair fails while the other reboots", waits, func(j *judge, h guestHarm) bool {
 		return j.nodes() == 2 && j.during("reboot", "rolling") && (losesHost(j.strikes[0]) || h.kind == cameLate)
 	}},
 	{"A host's cluster link", []harmKind{switchedOff}, func(j *judge, h guestHarm) bool { // two losses that overlap exceed the grace time
@@ -42,26 +42,26 @@ var limitRows = []limitRow{
 		return j.nodes() == 2 && j.twoFaults(withoutWitness, losesHost) && (!h.quorate || h.kind == switchedOff || j.has("link"))
 	}},
 	{"All other hosts", waitsOrOff, func(j *judge, h guestHarm) bool { return j.nodes() == 3 && j.twoFaults(losesHost, losesHost) }},
-	{"Both hosts of a pair, in turn", waitsOrOff, func(j *judge, h guestHarm) bool {
+	{"Both hosts of a pair fail in turn", waitsOrOff, func(j *judge, h guestHarm) bool {
 		cutsPair := func(k strike) bool { return losesHost(k) || k.name == "link30" || k.name == "panic" }
 		return j.nodes() == 2 && j.twoFaults(cutsPair, losesHost)
 	}},
-	{"Something on every host", waits, func(j *judge, h guestHarm) bool {
+	{"Every host has a fault", waits, func(j *judge, h guestHarm) bool {
 		winnerUnfit := j.nodes() == 2 && j.twoFaults(losesHost, func(k strike) bool { return k.has(unfit) })
 		return len(j.strikes) == 2 && (h.quorate && !h.usable || winnerUnfit)
 	}},
-	{"A host's storage, if requests hang, and another vote", []harmKind{stayedDown}, func(j *judge, h guestHarm) bool {
+	{"A host's storage hangs while another host or the witness is down", []harmKind{stayedDown}, func(j *judge, h guestHarm) bool {
 		hangs, votes := func(k strike) bool { return k.name == "hung" }, func(k strike) bool { return losesHost(k) || k.has(losesWitness) }
 		return j.hit(h.runsOn, "hung") && j.twoFaults(hangs, votes)
 	}},
-	{"The quorum, during the wait for a watchdog", []harmKind{cameLate}, func(j *judge, h guestHarm) bool {
+	{"Quorum is lost during the wait for a watchdog", []harmKind{cameLate}, func(j *judge, h guestHarm) bool {
 		awaitsWatchdog := func(k strike) bool { return k.name == "cord" || !j.hasBMCs() && losesHost(k) }
 		interrupts := func(k strike) bool {
 			return k.name == "cmand" || k.name == "corosync" || strings.HasPrefix(k.begin, "part")
 		}
 		return j.twoFaults(awaitsWatchdog, interrupts)
 	}},
-	{"A host of a pair, while the other is restored", []harmKind{stayedDown, stuck}, func(j *judge, h guestHarm) bool {
+	{"A host of a pair fails while the other is restored", []harmKind{stayedDown, stuck}, func(j *judge, h guestHarm) bool {
 		restores := func(k strike) bool { return k.has(losesState) }
 		leavesNoCurrentHost := func(k strike) bool {
 			return losesHost(k) || slices.Contains([]string{"link30", "panic", "sysdisk"}, k.name) || k.name == "hung" && h.kind != stuck
