@@ -26,7 +26,7 @@ func TestOtherTools(t *testing.T) {
 // refusePlaybook needs web on host1.
 func (p *toolPair) refusePlaybook(t *testing.T) {
 	wantFailure(t, p.host2, "virsh define /root/web.xml && virsh start web",
-		"vm:web is started on "+p.host1.ClusterName(), "clusvcadm -M vm:web -m "+p.host2.ClusterName())
+		"vm:web is started on "+p.host1.ClusterName(), "clusvcadm --migrate vm:web -m "+p.host2.ClusterName())
 	p.wantOnlyOn(t, "web", p.host1, 1)
 }
 
