@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"libvirt.org/go/libvirt"
+
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
@@ -209,15 +211,49 @@ func TestGuestThatStaysPausedAfterAnAbortIsWoken(t *testing.T) {
 	p.host.limits = unboundedLimits()
 	p.host.limits.monitor = time.Millisecond
 	p.source.set("web", 3, 2, true)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	const duringFlush = 3
+	queries := 0
 	p.decide(func(step string) fate {
+		if step == "source: get job stats" {
+			if queries++; queries <= duringFlush {
+				return fails
+			}
+		}
 		// The fake ignores the program number, and the monitor command has the procedure number of "connect".
 		if checked := slices.Contains(p.seen, "source: get state"); checked && step == "source: connect" {
+			if queries <= duringFlush+1 {
+				t.Error("the guest was woken before QEMU had ended its flush")
+			}
 			p.source.set("web", 1, 6, true)
+			cancel()
 		}
 		return succeeds
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	(&job{conn: p.host.all()[0], name: "web"}).freeStuckCancel(ctx)
 	wantState(t, p.host, "web", "running")
+}
+
+func TestStuckCancelOf(t *testing.T) {
+	running := cluster.VM{State: "running"}
+	ended := libvirt.DomainJobInfo{Type: libvirt.DOMAIN_JOB_UNBOUNDED, Operation: libvirt.DOMAIN_JOB_OPERATION_MIGRATION_OUT}
+	sending, backup := ended, ended
+	sending.DataTotal, backup.Operation = 1<<20, libvirt.DOMAIN_JOB_OPERATION_BACKUP
+	for name, c := range map[string]struct {
+		vm   cluster.VM
+		job  libvirt.DomainJobInfo
+		want stuckCancel
+	}{
+		"the job has ended":       {running, libvirt.DomainJobInfo{}, notStuck},
+		"QEMU is still canceling": {running, sending, notStuck},
+		"a backup has begun":      {running, backup, notStuck},
+		"a user has paused it":    {cluster.VM{State: "paused", Reason: "user"}, ended, notStuck},
+		"only libvirt has a job":  {running, ended, libvirtWaits},
+		"the guest stays paused":  {cluster.VM{State: "paused", Reason: "migrating"}, sending, qemuWaits},
+	} {
+		if got := stuckCancelOf(c.vm, c.job); got != c.want {
+			t.Errorf("%s: stuckCancelOf = %d; want %d", name, got, c.want)
+		}
+	}
 }

@@ -153,18 +153,12 @@ func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bo
 	}
 	// A target that does not answer would hold up the cancellation.
 	defer time.AfterFunc(j.limits.monitor, j.hangUp).Stop()
-	// An abandoned migration can still get stuck, so the watch then outlives this call.
-	watching, stopWatching := context.WithCancel(context.WithoutCancel(ctx))
-	go func() {
-		defer stopWatching()
-		j.freeStuckCancel(watching)
-	}()
+	go j.freeStuckCancel(ctx)
 	request := func() error { return act(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).AbortJob) }
 	err := request()
 	for ctx.Err() == nil {
 		select {
 		case <-done:
-			stopWatching()
 			return true, why
 		case <-ctx.Done():
 		case <-time.After(j.limits.again):

@@ -75,9 +75,14 @@ func (h *Host) settle(s *switchover) {
 	h.mu.Unlock()
 	go func() {
 		defer close(s.settled)
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		if j.Handover == cluster.HandoverPending { // settleOnce aborts it
+			go (&job{conn: here, name: j.VM}).freeStuckCancel(ctx)
+		}
 		for noted, pause := "", h.limits.again/10; !h.isClosed(); pause = min(2*pause, h.limits.again) {
 			j.Handover = s.handover()
-			done, err := h.settleOnce(context.Background(), here, j)
+			done, err := h.settleOnce(ctx, here, j)
 			if done {
 				h.forgetSwitchover(s)
 				return
@@ -146,7 +151,7 @@ func readSourceCopy(d *libvirt.Domain, j switchoverJournal) (c sourceCopy, err e
 		if err != nil {
 			return c, err
 		}
-		c.migrating = job.Type != libvirt.DOMAIN_JOB_NONE && job.Operation == libvirt.DOMAIN_JOB_OPERATION_MIGRATION_OUT
+		c.migrating = migratesOut(*job)
 	}
 	c.VM, err = readState(d)
 	return c, err

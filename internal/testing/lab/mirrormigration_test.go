@@ -9,7 +9,7 @@ import (
 
 // heldStatus stands in for drbdsetup. It holds the last check of a migration, for which the guest is paused.
 const heldStatus = `#!/bin/busybox sh
-while [ -e /var/log/hold ] && grep -q perform3_done /run/libvirt/qemu/web.xml; do touch /var/log/held; sleep 0.1; done
+while [ -e /var/log/hold ] && grep -q perform3_done /run/libvirt/qemu/web.xml; do : >/var/log/held; sleep 0.1; done
 exec /usr/sbin/drbdsetup "$@"
 `
 
@@ -54,7 +54,7 @@ func (r *mirrorRig) strikeMigration(t *testing.T, moment string, fault mirrorEve
 	if moment != inTransfer {
 		prepare = "virsh migrate-setspeed web 1000; rm -f /var/log/held; touch /var/log/hold; echo '" + heldStatus + "' >/tmp/held; install /tmp/held /usr/local/sbin/drbdsetup; sync"
 	}
-	r.sh(t, r.host1, prepare+"; set +ex; (clusvcadm -M vm:web -m "+r.host2.FQDN()+"; touch /var/log/ended) >/var/log/migration 2>&1 &")
+	r.sh(t, r.host1, prepare+"; set +ex; (clusvcadm -M vm:web -m "+r.host2.FQDN()+"; : >/var/log/ended) >/var/log/migration 2>&1 &")
 	if moment == inTransfer {
 		r.sh(t, r.host1, untilTransfer+"; sleep 1; grep Primary/Primary /proc/drbd")
 	} else {
@@ -73,6 +73,7 @@ func (r *mirrorRig) strikeMigration(t *testing.T, moment string, fault mirrorEve
 		r.awaitSignal(t, r.host1, "ended")
 	}
 	owner := r.writes(t, "web").host
+	r.await(t, owner, "virsh domjobinfo web | grep None") // or it could not migrate again
 	t.Logf("web continues on %s: %s", owner.Name, r.log(r.host1, "migration"))
 	if r.writes(t, "db"); fault.victim == 0 {
 		r.await(t, r.other(owner), "drbdadm role web | grep ^Secondary")
