@@ -37,7 +37,7 @@ func (e Exchange) run(ctx context.Context) Answer {
 	defer cancel()
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(e.Own))
 	if err != nil {
-		return Answer{Problems: []string{fmt.Sprintf("cannot use the address of %s: %v; check /etc/hosts, and that corosync.service is stopped", e.Self, err)}}
+		return Answer{Problems: []string{fmt.Sprintf("cannot use the address of %s: %v; check /etc/hosts, and whether another corosync has the port", e.Self, err)}}
 	}
 	defer conn.Close()
 	unreachable, unconfirmed, packet := slices.Clone(e.Expect), maps.Clone(e.SendTo), make([]byte, 512)

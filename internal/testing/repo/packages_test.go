@@ -144,7 +144,9 @@ END`, `^403\n303\n$`, ``, ``},
 		{"installed again, it is as before", install, `masked corosync.service`, ``, ``},
 		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o -path '/var/cache/fangnetz*' -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
 			`\n/etc/cluster\n/etc/cluster/cluster.conf\n$`, ``, ``},
-		{"a ring that somebody has configured is left alone", `echo '# ours' >>/etc/corosync/corosync.conf; ` + install, `has local changes.*\n.*do not stop that corosync`, ``, `stop|mask`},
+		{"Pacemaker can run guests on Debian's example", `touch /active; echo '<primitive id="web"/>' | install -D /dev/stdin /var/lib/pacemaker/cib/cib.xml; ` + install,
+			`Pacemaker has resources.*\n.*do not stop that corosync`, ``, `stop|mask`},
+		{"a ring that somebody has configured is left alone", `rm /active; echo '# ours' >>/etc/corosync/corosync.conf; ` + install, `has local changes.*\n.*do not stop that corosync`, ``, `stop|mask`},
 	})
 }
 
