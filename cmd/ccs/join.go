@@ -23,6 +23,7 @@ func (c *command) joinNode(ctx context.Context, operand string) error {
 	if err != nil {
 		return fmt.Errorf("cannot add the node: %w", err)
 	}
+	c.printFinalWarnings()
 	return nil
 }
 

@@ -47,6 +47,7 @@ type command struct {
 	scripted       bool // a script runs the command, even if on a terminal
 	typed          bool // a person has typed the command at a shell
 	home           string
+	finalWarnings  []string // for the end of --setup and --joinnode
 	host           func(ctx context.Context, name string) (host, error)
 	q              request
 	was            []byte                 // the -f file as last read; nil if it was not read since the last write

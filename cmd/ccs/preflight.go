@@ -222,9 +222,7 @@ func (p *preflight) checkPort(ctx context.Context, addresses map[string]netip.Ad
 
 // finishPreflight checks the hosts and their network, prints the warnings, and returns all problems.
 func (c *command) finishPreflight(ctx context.Context, p *preflight, port int, listeners []string) error {
-	for _, name := range p.reached() {
-		p.addAll(name, ask(ctx, p.hosts[name], setup.Question{Corosync: c.runDir}).Problems)
-	}
+	c.checkOtherStacks(ctx, p)
 	// A host that is already refused, for example as a node of another cluster, gets no access to the others.
 	keysPending := c.enrolls() && len(p.problems) > 0
 	if c.enrolls() && !keysPending {

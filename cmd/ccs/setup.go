@@ -25,6 +25,7 @@ func (c *command) setup(ctx context.Context, name string) error {
 	if err := c.createCluster(ctx, name); err != nil {
 		return fmt.Errorf("cannot set up the cluster: %w", err)
 	}
+	c.printFinalWarnings()
 	return nil
 }
 

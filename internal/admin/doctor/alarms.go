@@ -35,6 +35,7 @@ var examinedBy = map[alarm.Code][]string{
 	alarm.NodeUnusable:    {"dlm"},
 	alarm.NoSharedStorage: {"dlm"},
 	alarm.FenceDevice:     {"fence devices"},
+	alarm.BootConflict:    {"services"},
 	alarm.MigrationPath:   {"direct path", "ssh"},
 }
 

@@ -4,25 +4,34 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/ringrules"
 	"fangnetz/internal/host/watchdog"
 )
 
-// foreign lists the system services that conflict with cmand.
+// foreign lists the system services that are reported even where they raise no alarm, as under SysV init.
 var foreign = []string{"corosync", "pacemaker"}
 
 // services reports conflicting system services that start at boot, and reports if cmand is not enabled at boot.
 func services(_ context.Context, h *host, out *notes) error {
+	var conflicts []string
+	if len(h.Conf.Nodes) > 1 { // a single node runs without corosync
+		conflicts = ringrules.BootConflicts(os.DirFS(h.path("/")))
+	}
 	for _, name := range foreign {
-		if h.starts(name) {
-			// Stopping either unit would shut down Pacemaker's guests.
-			out.warn("systemctl disable "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
+		if h.starts(name) && !slices.Contains(conflicts, name) {
+			conflicts = append(conflicts, name)
 		}
+	}
+	for _, name := range conflicts {
+		// Stopping the unit could shut down Pacemaker's guests.
+		out.warn("systemctl disable "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
 	}
 	if h.exists("/run/systemd/system") && !slices.ContainsFunc([]string{"cmand", "cman", "rgmanager"}, h.starts) {
 		out.advise("systemctl enable cmand", "cmand does not start at boot, so this node will not rejoin after a power failure or fencing")

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -45,7 +46,8 @@ type Question struct {
 	// OfferKeys asks for the SSH keys that the logins to Login lack. Trust has host keys for known_hosts, by node.
 	OfferKeys bool              `json:",omitempty"`
 	Trust     map[string]string `json:",omitempty"`
-	// Corosync asks only whether a corosync runs that no cmand with this runtime directory has started.
+	// Corosync asks only whether a corosync runs that no cmand with this runtime directory has started, and for
+	// Answer.BootConflicts.
 	Corosync string `json:",omitempty"`
 	// Networks asks only for this host's other networks, and for the addresses of Nodes.
 	Networks bool `json:",omitempty"`
@@ -62,6 +64,8 @@ type Answer struct {
 	Unreachable []string              `json:"Unheard"` // the nodes in Exchange.Expect whose packets did not arrive
 
 	Networks []Network `json:",omitempty"`
+
+	BootConflicts cluster.BootConflicts `json:",omitempty"`
 
 	Witness *witness.Reply     `json:",omitempty"`
 	Mirror  *mirrorsetup.Reply `json:",omitempty"`
@@ -171,8 +175,9 @@ func otherCorosync(runDir string) (a Answer) {
 	pid, _ := proc.Daemon{LockFile: ringrules.LockFile}.PID() // cmand reports an unreadable lock when it starts
 	if pid != 0 && !proc.HasArgument(pid, filepath.Join(runDir, ringrules.ConfName)) {
 		a.Problems = []string{fmt.Sprintf("another corosync runs as process %d, so the host may be a node of a Pacemaker or Proxmox cluster; "+
-			"stopping it can shut down that cluster's guests, so see 'Hosts with Pacemaker' in /usr/share/doc/fangnetz/platforms.md", pid)}
+			"stopping it can shut down that cluster's guests, so see %s", pid, ringrules.Guide)}
 	}
+	a.BootConflicts = ringrules.BootConflicts(os.DirFS("/"))
 	return a
 }
 

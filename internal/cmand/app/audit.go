@@ -20,6 +20,7 @@ import (
 	"fangnetz/internal/host/audit"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/ringrules"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -65,6 +66,10 @@ func (h auditHost) HostUUID(ctx context.Context) (string, error) {
 
 func (auditHost) MixedNetworks(ctx context.Context, self string, others []string) []string {
 	return audit.MixedNetworks(ctx, self, others)
+}
+
+func (auditHost) BootConflicts() cluster.BootConflicts {
+	return ringrules.BootConflicts(os.DirFS("/"))
 }
 
 func (h auditHost) RunsGuests(ctx context.Context) (bool, error) {

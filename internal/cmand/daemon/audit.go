@@ -29,6 +29,7 @@ type AuditHost interface {
 	// HostUUID returns libvirt's host UUID.
 	HostUUID(ctx context.Context) (string, error)
 	MixedNetworks(ctx context.Context, self string, others []string) []string
+	BootConflicts() cluster.BootConflicts
 	// RunsGuests reports whether any guest runs on this host, managed or not.
 	RunsGuests(ctx context.Context) (bool, error)
 	// DescribeWatchdog and ExpireWatchdog are watchdog.Describe and watchdog.Expire.
@@ -111,6 +112,7 @@ func (a *auditor) untilNextView(ctx context.Context) (context.Context, context.C
 func (a *auditor) startAudits(ctx context.Context) {
 	if a.host != nil {
 		a.wg.Go(func() { repeatAudit(ctx, a.routesDue, a.auditRoutes) })
+		a.wg.Go(func() { a.watchBootConflicts(ctx) })
 		a.wg.Go(func() {
 			repeatAudit(ctx, a.fencingDue, func(ctx context.Context) bool { return a.auditFencing(ctx, false) })
 		})
@@ -148,10 +150,7 @@ func (a *auditor) amendAudit(ctx context.Context, change func(*cluster.Audit)) (
 		if m == nil {
 			return nil
 		}
-		own := a.current
-		if !m.ReportsDamage() {
-			own.Damage = nil
-		}
+		own := m.SupportedAudit(a.current)
 		if shared = own.Equal(a.sent) && own.Equal(m.Audits()[a.self]); shared {
 			return nil
 		}

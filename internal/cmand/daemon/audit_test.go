@@ -27,6 +27,8 @@ type outlets struct {
 	off  atomic.Int32
 }
 
+func (*outlets) BootConflicts() cluster.BootConflicts { return nil }
+
 func (*outlets) RunsGuests(context.Context) (bool, error) { return false, nil }
 
 func (o *outlets) Method(ctx context.Context, _ *conf.Config, node cluster.NodeID, _ int, _ time.Duration) ([]cluster.Attempt, error) {

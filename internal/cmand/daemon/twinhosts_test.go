@@ -21,6 +21,8 @@ type uuidHost struct {
 	uuid atomic.Value
 }
 
+func (*uuidHost) BootConflicts() cluster.BootConflicts { return nil }
+
 func (*uuidHost) TryRoute(context.Context, audit.Route) error { return nil }
 func (h *uuidHost) HostUUID(context.Context) (string, error)  { return h.uuid.Load().(string), nil }
 

@@ -26,10 +26,7 @@ func (m *Manager) storeTestResults(ev Event) {
 	case FenceChecked:
 		m.fenceChecked(ev)
 	case Audited:
-		if !m.ReportsDamage() {
-			ev.Audit.Damage = nil
-		}
-		m.node(ev.Node).Audit = &ev.Audit
+		m.node(ev.Node).Audit = new(m.SupportedAudit(ev.Audit))
 	}
 }
 
@@ -39,6 +36,13 @@ func (n *node) damage() []cluster.Damage {
 		return nil
 	}
 	return n.Audit.Damage
+}
+
+func (m *Manager) bootConflicts(n *node) cluster.BootConflicts {
+	if n.Audit == nil || len(m.conf.Nodes) == 1 { // a single node runs without corosync
+		return nil
+	}
+	return n.Audit.BootConflicts
 }
 
 // Audits returns the latest audit of each member. Callers must not modify their maps.

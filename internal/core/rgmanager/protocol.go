@@ -14,6 +14,7 @@ const (
 const (
 	featureDiscrepancies = 17 // the owner reports where libvirt or a path is wrong about a guest, and a stale one is restarted
 	featureDamage        = 17 // the members report past events that may have harmed the data of a VM
+	featureBootConflicts = 17 // the members report a Pacemaker or corosync that starts at boot
 	featureMirrors       = 17 // the members report their DRBD replicas, and a rolling reboot waits for a resynchronization
 	featureShrunkDevices = 17 // an explicit enable accepts a smaller size on which the online nodes agree
 	featureOpenStarts    = 17 // a request does not succeed by a start that libvirtd is still working on
@@ -38,8 +39,16 @@ func (m *Manager) speak(protocol int) {
 // ReportsDiscrepancies reports whether all members support featureDiscrepancies.
 func (m *Manager) ReportsDiscrepancies() bool { return m.protocol >= featureDiscrepancies }
 
-// ReportsDamage reports whether all members support featureDamage.
-func (m *Manager) ReportsDamage() bool { return m.protocol >= featureDamage }
+// SupportedAudit returns the part of an audit that all members support.
+func (m *Manager) SupportedAudit(a cluster.Audit) cluster.Audit {
+	if m.protocol < featureDamage {
+		a.Damage = nil
+	}
+	if m.protocol < featureBootConflicts {
+		a.BootConflicts = nil
+	}
+	return a
+}
 
 // dropProtocol17 clears the state that protocol 16 cannot represent.
 func (m *Manager) dropProtocol17() {
@@ -50,9 +59,8 @@ func (m *Manager) dropProtocol17() {
 	}
 	for _, n := range m.allNodes {
 		n.Health.Replicas = nil
-		if n.Audit != nil && n.Audit.Damage != nil {
-			audit := *n.Audit
-			audit.Damage, n.Audit = nil, &audit
+		if n.Audit != nil {
+			n.Audit = new(m.SupportedAudit(*n.Audit))
 		}
 	}
 	for id, r := range m.LastKnown {

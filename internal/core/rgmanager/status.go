@@ -33,7 +33,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			Known: configured || n.Online || n.isMember(), Online: n.Online, Local: id == local, Manager: n.isMember() && !n.leaves() && !m.excluded(id),
 			Drained: n.Drained, Problem: cmp.Or(m.memberProblem(id), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
 			NeededForQuorum: m.stopsCluster(id), Restarting: n.Restarting, Flapping: m.flaps(n), LeftRunning: m.holdingOrphans(id),
-			Damage: n.damage()})
+			Damage: n.damage(), BootConflicts: m.bootConflicts(n)})
 		m.showStorage(&st.Members[len(st.Members)-1])
 	}
 	for _, n := range m.conf.Nodes {

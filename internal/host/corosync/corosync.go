@@ -60,7 +60,7 @@ func (e *LostError) Error() string { return e.Reason }
 type AlreadyRunningError struct{ PID int }
 
 func (e *AlreadyRunningError) Error() string {
-	return fmt.Sprintf("corosync is already running as process %d, and cmand did not start it: stop and disable corosync.service", e.PID)
+	return fmt.Sprintf("corosync is already running as process %d, and cmand did not start it; stopping it can shut down the guests of Pacemaker, so see %s", e.PID, ringrules.Guide)
 }
 
 // Corosync is the cluster transport built on corosync's closed process groups (CPG). The quorum state comes

@@ -47,6 +47,7 @@ const (
 	LinkDown        Code = "link_down"
 	NodeFlapping    Code = "node_flapping"
 	ClockWrong      Code = "clock_wrong"
+	BootConflict    Code = "boot_conflict"
 	OutageInactive  Code = "outage_timeout_inactive"
 	HeuristicFails  Code = "heuristic_fails"
 	NoSharedStorage Code = "storage_unavailable"
@@ -131,6 +132,7 @@ var Kinds = []Kind{
 	{NodeFlapping, Warning, 0, lasting, "Check its cable, its switch port and its load. No guest starts or moves while it is lost.", "ssh SUBJECT journalctl -k -g Link", ofCluster},
 	{LinkDown, Warning, IncidentDelay, transient, "Repair the link while the cluster uses the others.", "corosync-cfgtool -s", ofNode},
 	{ClockWrong, Warning, bootDelay, transient, "Synchronize its clock.", "chronyc makestep || systemctl restart systemd-timesyncd", ofCluster},
+	{BootConflict, Warning, defectDelay, lasting, "Disable these units before the node boots again. That stops no guest.", "", ofCluster},
 	{OutageInactive, Warning, bootDelay, transient, "Fix the cause. Until then, a network outage stops the guests.", "", ofNode},
 	{HeuristicFails, Notice, 0, lasting, "Repair what the heuristic tests.", "tail /var/log/cluster/qdiskd.log", ofNode},
 	{NoSharedStorage, Notice, 0, lasting, "Install what is missing, or remove the storage from the configuration.", "", ofCluster},

@@ -161,6 +161,9 @@ func (l *lister) redundancy() {
 				l.addNode(ClockWrong, m.Name, fmt.Sprintf("the clock of %s differs from the other nodes by %v", m.Name, off.Round(100*time.Millisecond)))
 			}
 		}
+		if units := m.BootConflicts; len(units) > 0 {
+			l.addNode(BootConflict, m.Name, units.Describe(m.Name)).Command = units.Remedy(m.Name)
+		}
 		if s := m.Storage; s != nil && s.State == cluster.StorageUnavailable {
 			l.addNode(NoSharedStorage, m.Name, "shared storage is configured but cannot start on "+m.Name+": "+s.Reason)
 		}

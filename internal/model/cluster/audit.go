@@ -19,12 +19,15 @@ type Audit struct {
 	HostUUID string `json:",omitempty"`
 	// Damage has the node's reports that no administrator has dismissed.
 	Damage []Damage `json:",omitempty" since:"17"`
+	// BootConflicts is what the node would start at its next boot.
+	BootConflicts BootConflicts `json:",omitempty" since:"17"`
 }
 
 // Equal reports whether two audits are identical.
 func (a Audit) Equal(b Audit) bool {
 	sameResults := maps.Equal(a.BMCs, b.BMCs) && maps.Equal(a.Tests, b.Tests) && maps.Equal(a.Paths, b.Paths) && slices.Equal(a.Damage, b.Damage)
-	return sameResults && a.Host == b.Host && a.Testing == b.Testing && a.HostUUID == b.HostUUID
+	sameHost := a.Host == b.Host && a.HostUUID == b.HostUUID && slices.Equal(a.BootConflicts, b.BootConflicts)
+	return sameResults && sameHost && a.Testing == b.Testing
 }
 
 // Identity tells one machine from another. A field is empty if it cannot be read.

@@ -129,6 +129,8 @@ type Member struct {
 	Flapping bool `json:"flapping,omitempty"`
 	// Damage has the events that this node has found, and that may have harmed the data of a VM.
 	Damage []Damage `json:"damage,omitempty"`
+	// BootConflicts is the node's latest report, also while it is offline.
+	BootConflicts BootConflicts `json:"boot_conflicts,omitempty"`
 	// Restarting is set while the members wait for the node's cmand to restart. Its services keep running.
 	Restarting bool `json:"restarting,omitempty"`
 	// Problem explains why the node gets no services although its cmand is running, such as failed

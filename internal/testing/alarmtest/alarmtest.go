@@ -62,6 +62,7 @@ var faults = map[alarm.Code]func(pair){
 		p.st.Fencing = []cluster.Fencing{{Node: 2, Attempts: 1, LastError: "no route"}}
 	},
 	alarm.Duplicate:       func(p pair) { p.vm.DuplicateOn = cluster.NodeIDs{1, 2} },
+	alarm.BootConflict:    func(p pair) { p.peer.BootConflicts = cluster.BootConflicts{"corosync", "pacemaker"} },
 	alarm.DataDamaged:     func(p pair) { p.peer.Damage = []cluster.Damage{{Service: "vm:a", Text: "a cause"}} },
 	alarm.ServiceDown:     incident(cluster.IncidentDown, cluster.Stopped),
 	alarm.ServiceBlocked:  incident(cluster.IncidentBlocked, cluster.Stopped),
