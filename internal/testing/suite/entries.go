@@ -58,6 +58,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		previousReleaseEntry("container upgrade", "-watchdog", "upgrade.md"),
 		previousReleaseEntry("container rollback", "", "rollback.md"),
 		stockEntry("container running guests", "bookworm", "-containers -watchdog -volumes=witness,web,db "+documents+"writer.md "+documents+"running.md"),
+		stockEntry("container pacemaker", "bookworm", "-containers -watchdog -watchdog-timeout=5s -volumes=witness,web,spare,sbd "+documents+"writer.md "+documents+"pacemaker.md"),
 		manualEntry("container production", "production.md"),
 		manualEntry("container tasks", "tasks.md"),
 		stockEntry("vm tutorial trixie", "trixie", tutorial),

@@ -38,6 +38,7 @@ func main() {
 	flag.BoolVar(&r.containers, "containers", false, "hosts are containers: much faster where virtual machines are emulated, and without AppArmor")
 	flag.StringVar(&r.volumes, "volumes", "", "comma-separated `names` of shared disks in /dev/mapper of the containers")
 	flag.BoolVar(&r.watchdog, "watchdog", false, "give the VM host1 a watchdog card, or each container a simulated device")
+	flag.DurationVar(&r.watchdogTimeout, "watchdog-timeout", timing.DeviceTimeout, "`timeout` of the simulated device")
 	dist := flag.String("dist", "dist", "`folder` of the package")
 	lab.Main(func(ctx context.Context) error {
 		if !r.containers && !lab.KVM() {
@@ -58,9 +59,10 @@ type reader struct {
 	update bool          // the documents follow what is printed
 	limit  time.Duration // for a boot or a command
 
-	containers bool
-	watchdog   bool
-	volumes    string
+	containers      bool
+	watchdog        bool
+	watchdogTimeout time.Duration
+	volumes         string
 }
 
 func (r *reader) follow(ctx context.Context, dist string, documents []string) (err error) {
@@ -79,7 +81,7 @@ func (r *reader) follow(ctx context.Context, dist string, documents []string) (e
 	}
 	if r.watchdog && r.containers {
 		for _, h := range r.lab.Hosts {
-			h.AddWatchdog(timing.DeviceTimeout)
+			h.AddWatchdog(r.watchdogTimeout)
 		}
 	} else if r.watchdog {
 		r.lab.Hosts[0].AddWatchdogCard()
