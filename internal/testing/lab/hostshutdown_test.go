@@ -21,9 +21,14 @@ func exceedSSHLimit(t *testing.T, from, to *Host) {
 // TestShutdownWithFullRun requires that the guests of a host with a full /run migrate.
 func TestShutdownWithFullRun(t *testing.T) {
 	prereq.Long(t)
-	p := newWitnessPair(t, "web", "db")
+	p, images := newWitnessPair(t, "web", "db"), newShare(t, "qcow")
+	images.mount(t, p.host1)
+	images.mount(t, p.host2)
+	// db has a checkpoint, as after a backup.
+	shell(t, p.host1, fmt.Sprintf("qemu-img create -f qcow2 %s 1M && virsh attach-disk db %[1]s vdb --subdriver qcow2 --cache none --config", sharePath(images.name)+"/data.qcow2"))
 	p.form(t)
 	p.place(t, p.host1, p.guests...)
+	shell(t, p.host1, "virsh checkpoint-create-as db backup --diskspec vdb,checkpoint=bitmap")
 	defer p.spared(t, p.host2, p.guests...)()
 	// No page becomes free when a guest leaves, because the loop takes it.
 	shell(t, p.host1, "mount -o remount,size=16m /run && ! cat /dev/zero >/run/filler")
