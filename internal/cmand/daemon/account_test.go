@@ -56,6 +56,23 @@ func TestAccountOfALostNodeOutlastsARestart(t *testing.T) {
 	})
 }
 
+func TestRunningGuestIsNamedWhileAFencingIsDue(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		c.Node(1).Act(t.Context(), wire.Action{Verb: cluster.Relocate, Service: "vm:a", Target: 1})
+		c.World.Break(3, true)
+		c.PowerOff(3)
+		c.Pass(10 * time.Second)
+		c.Kill(1)
+		c.Kill(2)
+		c.Start(1, 2)
+		c.Pass(10 * time.Second)
+		const want = "it was found running on node1; the cluster manages it again after the fencing or return of node3"
+		if got := c.Service(1, "vm:a").Incident; got == nil || got.Cause != want {
+			t.Errorf("the incident is %+v; want %q", got, want)
+		}
+	})
+}
+
 func TestFailedMoveNamesItsTarget(t *testing.T) {
 	bubble(t, 2, 2, func(t *testing.T, c *daemontest.Cluster) {
 		from := c.Service(1, "vm:a").Owner

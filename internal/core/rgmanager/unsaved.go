@@ -96,5 +96,10 @@ func (m *Manager) whyUnlocated(s *service) string {
 			return "it may still be running on " + m.names(s.MayRun) + "; " + reason.New(whyUnsaved, name).String()
 		}
 	}
+	if members := slices.DeleteFunc(slices.Clone(s.MayRun), m.MustBeFenced); len(members) == 1 && len(s.MayRun) > 1 {
+		if foundByProbe := s.State == cluster.Uninitialized && m.node(members[0]).hasReported(); foundByProbe {
+			return "it was found running on " + m.names(members) + "; the cluster manages it again after the fencing or return of " + m.names(s.MayRun.Without(members[0]))
+		}
+	}
 	return "it may still be running on " + m.names(s.MayRun)
 }

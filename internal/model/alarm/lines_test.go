@@ -40,8 +40,10 @@ func lostNodes() (all []alarm.Facts) {
 	s[1].Stranded, s[1].StrandedBy = true, "it needs 8 GiB and n1 has 2 GiB free"
 	add(cluster.Fencing{}, &cluster.FencingWait{Alive: true, Ended: true, FencedAt: at(58)})
 	add(cluster.Fencing{}, &cluster.FencingWait{Alive: true, FencedAt: at(58)})
-	s = add(cluster.Fencing{}, silent)
-	s[1].Flags, s[1].Incident = cluster.Frozen, nil
+	for _, wait := range []*cluster.FencingWait{alive, silent} {
+		s = add(cluster.Fencing{}, wait)
+		s[1].Flags, s[1].Incident = cluster.Frozen, nil
+	}
 	add(cluster.Fencing{}, &cluster.FencingWait{Why: "the cluster waits in case the node returns", FencedAt: at(58), AtLatest: true})
 	add(cluster.Fencing{}, &cluster.FencingWait{Why: "the node may be booting (post_join_delay)", Until: at(58)})
 	add(cluster.Fencing{By: 1}, nil)

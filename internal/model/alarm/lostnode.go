@@ -13,6 +13,7 @@ type lostNode struct {
 	name    string
 	wait    *cluster.FencingWait // never nil
 	blocked []cluster.Service
+	frozen  []cluster.Service
 	fates
 	lines []Line
 	// announced counts the lines up to the one that announces the hard stop and restart of all guests, or is 0.
@@ -27,6 +28,9 @@ func (n *lostNode) offer(purpose, program string) {
 
 func (l *lister) lostNode(f cluster.Fencing, blocked []cluster.Service) []Line {
 	n := &lostNode{Fencing: f, name: l.nodeName(f.Node), wait: cmp.Or(f.Wait, &cluster.FencingWait{}), blocked: blocked, fates: fatesOf(blocked)}
+	n.frozen = slices.DeleteFunc(slices.Clone(l.Services), func(s cluster.Service) bool {
+		return s.Flags&cluster.Frozen == 0 || s.State != cluster.Recoverable || s.LastOwner != f.Node
+	})
 	if n.wait.Alive {
 		n.cutOff()
 	} else {
@@ -39,11 +43,8 @@ func (l *lister) lostNode(f cluster.Fencing, blocked []cluster.Service) []Line {
 			n.lines = append(n.lines, sentence("Cause for "+n.stranded[0]+": "+why))
 		}
 	}
-	frozen := slices.DeleteFunc(slices.Clone(l.Services), func(s cluster.Service) bool {
-		return s.Flags&cluster.Frozen == 0 || s.State != cluster.Recoverable || s.LastOwner != f.Node
-	})
-	if len(frozen) > 0 {
-		n.say(predicate(names(frozen), "is", "are") + " frozen, and will not restart")
+	if len(n.frozen) > 0 {
+		n.say(predicate(names(n.frozen), "is", "are") + " frozen, and will not restart")
 	}
 	if !n.wait.Alive {
 		n.say(cmp.Or(n.wait.Why, f.Waiting))
@@ -62,9 +63,10 @@ func (l *lister) lostNode(f cluster.Fencing, blocked []cluster.Service) []Line {
 // cutOff describes a node that is known to be running.
 func (n *lostNode) cutOff() {
 	fromElsewhere := func(s cluster.Service) bool { return s.LastOwner != n.Node }
-	named := len(n.blocked) > 0 && !n.wait.Ended && !slices.ContainsFunc(n.blocked, fromElsewhere)
+	running := slices.Concat(n.blocked, n.frozen)
+	named := len(running) > 0 && !n.wait.Ended && !slices.ContainsFunc(n.blocked, fromElsewhere)
 	if named {
-		n.say(n.name + " is cut off, but still runs " + enumerate(names(n.blocked)))
+		n.say(n.name + " is cut off, but still runs " + enumerate(names(running)))
 	} else {
 		n.say(n.name + " is cut off, but still writes to the witness")
 	}
@@ -73,13 +75,13 @@ func (n *lostNode) cutOff() {
 		guests, restart = "this guest is", "restarts"
 	}
 	switch {
-	case len(n.blocked) == 0:
+	case len(running) == 0:
 		n.say("Repair the cluster network")
 	case n.wait.Ended:
 		n.say("Its guests were switched off hard. Repair the cluster network")
 	case n.wait.KeptUntil == 0:
 		n.say("Repair the cluster network now. Its guests can be switched off hard at any time")
-	case named && len(n.timed) == len(n.blocked):
+	case named && len(n.timed) == len(running):
 		n.say("Repair the cluster network by " + cluster.Clock(n.wait.KeptUntil))
 		n.say("Otherwise " + guests + " switched off hard, and " + restart + when(n.wait, n.at))
 		n.announced = len(n.lines)
