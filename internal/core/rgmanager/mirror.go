@@ -31,7 +31,9 @@ func (m *Manager) mirrorsOf(s *service, reporters cluster.NodeIDs) (all []cluste
 			all[i] = all[i].With(r, id, m.nodeName(id), id == s.Owner)
 		}
 	}
-	return all
+	// A restarted cmand has yet to report the copy on which the guest runs.
+	ownerIsSilent := s.Owner != 0 && s.State == cluster.Started && !reporters.Has(s.Owner)
+	return slices.DeleteFunc(all, func(o cluster.Mirror) bool { return ownerIsSilent && o.GoodCopies == 0 })
 }
 
 func (n *node) hasReplicas() bool { return n.isMember() && len(n.Health.Replicas) > 0 }

@@ -17,3 +17,19 @@ func TestRebootAwaitsResynchronization(t *testing.T) {
 		}
 	}
 }
+
+func TestRunningVMHasNoStaleMirrorBeforeItsOwnerReports(t *testing.T) {
+	m := large(t, 3, 1)
+	s := m.order[0]
+	report := func(id cluster.NodeID, data cluster.ReplicaData) []cluster.Mirror {
+		replica := cluster.Replica{Service: s.name, Resource: "web", Data: data, Link: cluster.MirrorDisconnected}
+		m.Step(HealthChanged{Node: id, Health: cluster.NodeHealth{Replicas: []cluster.Replica{replica}}})
+		return m.mirrorsOf(s, m.nodesWhere((*node).hasReplicas))
+	}
+	if got := report(s.Owner%3+1, cluster.ReplicaOutdated); len(got) > 0 {
+		t.Errorf("without the owner's report, the mirrors are %+v", got)
+	}
+	if got := report(s.Owner, cluster.ReplicaCurrent); len(got) != 1 || got[0].GoodCopies != 1 || got[0].Node != s.Owner {
+		t.Errorf("the mirrors are %+v; want one good copy on node %d", got, s.Owner)
+	}
+}

@@ -169,7 +169,7 @@ func (d Device) CheckMigration(node string) error {
 	for _, p := range peers {
 		switch {
 		case !p.Connected():
-			return refuse("is disconnected from its peer, whose copy may be old", "run drbdadm connect "+d.Resource+" on both nodes")
+			return refuse("is disconnected from its peer, whose copy may be old", "repair the replication link, or run drbdadm connect "+d.Resource+" on both nodes")
 		case !p.Client && p.Disk != UpToDate:
 			return refuse("has a peer whose disk is "+p.Disk, "wait until drbdadm status shows UpToDate")
 		case !p.Client && slices.Contains(peerLacksWrites, p.Replication):
