@@ -32,6 +32,13 @@ func BenchmarkStatus(b *testing.B) {
 			}
 			results.add("cmand-MiB", anonymousMiB(b, ours, "cmand"))
 			results.add("pacemaker-MiB", anonymousMiB(b, peers, "pacemaker"))
+
+			ours[1].SetSwitch(Switch{Mute: true})
+			must(b, ours[1].PowerOff())
+			awaitOutput(b, ours[0], "Offline", 1, "clustat")
+			for range b.N {
+				results.add("lost-node-ms", commandMilliseconds(b, ours[0], "clustat"))
+			}
 			results.report(b)
 		})
 	}
