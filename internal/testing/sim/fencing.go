@@ -15,7 +15,10 @@ func (s *Sim) fenceBegun(p *process, a rgmanager.Fence) {
 	s.checkGrace(p, a)
 	last := s.fencer[a.Victim]
 	s.fencer[a.Victim] = round{p, a.On, a.Method, s.now}
-	others := slices.ContainsFunc(p.members, func(o member) bool { return o.id != a.On && p.core.Manager().Member(o.id).Incarnation != 0 })
+	others := slices.ContainsFunc(p.members, func(o member) bool {
+		m := p.core.Manager()
+		return o.id != a.On && m.Member(o.id).Incarnation != 0 && !m.Nodes[o.id].Unsaved // its result would never arrive
+	})
 	fabric := slices.Contains(s.set.fencing, "fabric") // a member that is not unfenced runs nothing in its turn
 	again := a.Method == 0 && last.by == a.On && last.seen == p && p.viewAt < last.at
 	otherHasTurn := others && !fabric && p.core.InStep()

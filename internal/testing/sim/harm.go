@@ -124,7 +124,7 @@ func (s *Sim) noteFaults(h *host) {
 	// corosync grants quorum to a minority if expected_votes is too low, and cmand does not accept that.
 	minority := !absent && s.set.expected > 0 && !h.listed.conf.HasNodeMajority(h.ring.ids())
 	lacksQuorum := absent || !p.quorate || minority
-	impaired := h.hangs > s.now || h.cut || h.Muted() || len(h.Starting) > 0 || h.slow > 0 || h.outlastedLoneLease()
+	impaired := h.hangs > s.now || h.cut || h.Muted() || h.slow > 0 || h.outlastedLoneLease()
 	excused := h.unguarded() && !h.leftIsolated
 	fault := impaired || lacksQuorum && !excused
 	for _, o := range s.hosts {
@@ -142,6 +142,9 @@ func (s *Sim) noteFaults(h *host) {
 		if r.Health.Fault != "" || !r.Idle && h.Broken(name, "io", "storage") || h.How("stop", name) != simhost.Works {
 			s.guestFaultAt[r], fault = s.now, true
 		}
+	}
+	for name := range h.Starting {
+		fault = fault || h.Broken(name, "io", "storage")
 	}
 	if fault {
 		s.nodeFaultAt[h.ID] = s.now

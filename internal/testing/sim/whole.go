@@ -140,7 +140,7 @@ func (s *Sim) allRuns() bool {
 	m := p.core.Manager()
 	st := m.Status(p.h.ID)
 	hasWork := func(h *host) bool {
-		return len(h.outdatedCopies()) > 0 || len(h.DiskMoves()) > 0 || h.proc.awaitsReply()
+		return len(h.outdatedCopies()) > 0 || len(h.DiskMoves()) > 0 || h.proc.awaitsReply() || h.disk.staged != ""
 	}
 	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && hasWork(h) }) {
 		return false
