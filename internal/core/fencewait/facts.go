@@ -21,6 +21,7 @@ type Facts struct {
 	HeadStart    time.Duration // of the other side of a two_node split
 	SelfFence    time.Duration // from the loss until its watchdog has acted; 0 unless a fence_watchdog method would work
 	FabricWait   time.Duration // from the loss until it has ended its guests; 0 unless its first method is fabric fencing
+	CutOff       bool          // it is fabric-fenced already, so that no agent will run
 	Online       bool          // its corosync is a member
 	SeenToFail   bool
 	AtStartup    bool          // it was absent when the quorum formed

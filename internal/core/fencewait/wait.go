@@ -73,7 +73,7 @@ func (f Facts) wait(t Trigger, p Plan) Wait {
 		w.AfterLoss = f.SelfFence
 	case w.For == 0:
 		return Wait{}
-	case !f.AtStartup:
+	case !f.AtStartup || f.CutOff:
 		w.AfterLoss = f.FabricWait
 	}
 	return w

@@ -20,6 +20,7 @@ const (
 	featureOpenStarts    = 17 // a request does not succeed by a start that libvirtd is still working on
 	featureHungStarts    = 17 // fault_fencing does not wait for a start on hung storage
 	featureSelfFenced    = 17 // a watchdog rules out no VM that was added in its node's absence, also after a restart of cmand
+	featureCutOffWait    = 17 // the deadline for an absent node that is fabric-fenced already includes the end of its guests
 	featureLongOptions   = 17 // the start guard's refusal, which enters the history, names the long option of a move
 )
 
