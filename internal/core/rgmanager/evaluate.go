@@ -81,7 +81,9 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 		if m.startable(s) {
 			m.awaitCapacity(s, online)
 		}
-		if len(s.MayRun) > 0 && m.startable(s) {
+		// Until the nodes have answered, the service keeps its exclusive rivals off them, and may depend on one of those.
+		blocksRivals := m.protocol >= featureLocateStopped && s.State == cluster.Stopped
+		if len(s.MayRun) > 0 && (m.startable(s) || blocksRivals) {
 			m.begin(s, &job{Kind: locateOnly, Origin: s.MayRun[0], Why: reason.New(whyNoNodeMayRun)})
 		}
 		return

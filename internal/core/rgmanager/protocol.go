@@ -21,6 +21,7 @@ const (
 	featureHungStarts    = 17 // fault_fencing does not wait for a start on hung storage
 	featureSelfFenced    = 17 // a watchdog rules out no VM that was added in its node's absence, also after a restart of cmand
 	featureCutOffWait    = 17 // the deadline for an absent node that is fabric-fenced already includes the end of its guests
+	featureLocateStopped = 17 // a stopped service is looked for wherever it may run, also if it could not start
 	featureLongOptions   = 17 // the start guard's refusal, which enters the history, names the long option of a move
 )
 
