@@ -164,6 +164,19 @@ func (h Hypervisor) StartFrom(ctx context.Context, svc conf.Service, record vmre
 	return h.Host.Start(svc.FullName(), record.Definition)
 }
 
+// AwaitStart returns the present result of a start that libvirtd was working on.
+func (h Hypervisor) AwaitStart(ctx context.Context, svc conf.Service, _ string) error {
+	switch m, _, err := h.VM(ctx, svc.Name); {
+	case err != nil:
+		return err
+	case m.InTransition():
+		return ErrStarting
+	case !m.Running:
+		return errors.New("libvirtd has not started the VM")
+	}
+	return nil
+}
+
 // Stop shuts a VM down, after the simulated delay.
 func (h Hypervisor) Stop(_ context.Context, svc conf.Service) error {
 	h.w.pass()

@@ -70,6 +70,7 @@ type Hypervisor interface {
 	SeenOff(ctx context.Context, names []string) (off map[string]cluster.OffVM)
 	// StartFrom starts a VM. Its error matches cluster.ErrUnstarted if nothing was started.
 	StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error
+	AwaitStart(ctx context.Context, svc conf.Service, definition string) error
 	Stop(ctx context.Context, svc conf.Service) error
 	Destroy(ctx context.Context, name string) error
 	// Resume does nothing unless an I/O error has paused the VM.

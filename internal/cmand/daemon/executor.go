@@ -412,6 +412,8 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 		return errNoAgents(svc.FullName())
 	case svc.VM == nil:
 		return x.Services.Start(cluster.WithOrders(ctx, cluster.Orders{Devices: a.Devices, Sizes: a.Sizes, InPlace: a.InPlace}), t.Text, svc.FullName())
+	case a.Awaits:
+		return x.Hypervisor.AwaitStart(ctx, *svc, x.keeper(t.Conf).Definition(svc))
 	}
 	if err := x.gate(ctx, a.Service); err != nil {
 		return err

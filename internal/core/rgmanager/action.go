@@ -47,6 +47,8 @@ type (
 		Service    string
 		Definition string
 		Record     StartRecord
+		// Awaits tells the node only to wait for the result of a start that its former cmand has requested.
+		Awaits bool `json:",omitempty"`
 		// Enables tells the node to set Done.Declined instead of overruling an edit of the VM's disks.
 		Enables bool `json:",omitempty"`
 		// Resumes is that field of cluster.Orders.

@@ -116,10 +116,11 @@ func (m *Manager) probed(ev Probed) {
 		if (booted || expelled) && !runs {
 			m.recoverFailed(s, ev.Node)
 		}
-		if m.protocol >= featureOpenStarts && slices.Contains(ev.Starting, s.name) {
-			m.answerOpenStart(s, ev.Node)
+		if m.leftStartOpen(s, ev) {
+			m.do(Start{Op: m.opOf(s), On: ev.Node, Service: s.name, Awaits: true})
+		} else {
+			m.applyProbe(s, ev.Node, runs)
 		}
-		m.applyProbe(s, ev.Node, runs)
 		m.updateDefinition(s, ev.Node, ev.Definitions[s.name])
 	}
 	if !ev.VMsUnknown {
@@ -138,16 +139,10 @@ func (m *Manager) probed(ev Probed) {
 	m.evaluate()
 }
 
-// answerOpenStart answers the request of a start that has outlasted its cmand. The VM then counts as started, and its
-// status checks show the result.
-func (m *Manager) answerOpenStart(s *service, id cluster.NodeID) {
-	j := s.Job
-	if j == nil || j.Request == nil || j.Phase != starting || j.Node != id {
-		return
-	}
-	m.do(Reply{On: j.Request.From, ID: j.Request.ID, Result: cluster.TryAgain, Owner: id,
-		Problem: "cmand was restarted on " + m.nodeName(id) + ", and libvirtd has not yet completed the start; check clustat"})
-	j.Request, j.FollowsRequest = nil, true
+// leftStartOpen reports whether libvirtd is still working on a start that a node's former cmand has requested.
+func (m *Manager) leftStartOpen(s *service, ev Probed) bool {
+	starts := s.Job != nil && s.Job.Phase == starting && s.Job.Node == ev.Node
+	return m.protocol >= featureOpenStarts && starts && slices.Contains(ev.Starting, s.name)
 }
 
 // nodeAvailable starts and moves the services that were waiting for a node.

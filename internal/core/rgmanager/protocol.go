@@ -17,7 +17,7 @@ const (
 	featureBootConflicts = 17 // the members report a Pacemaker or corosync that starts at boot
 	featureMirrors       = 17 // the members report their DRBD replicas, and a rolling reboot waits for a resynchronization
 	featureShrunkDevices = 17 // an explicit enable accepts a smaller size on which the online nodes agree
-	featureOpenStarts    = 17 // a request does not succeed by a start that libvirtd is still working on
+	featureOpenStarts    = 17 // a restarted cmand waits for a start that libvirtd is still working on
 	featureHungStarts    = 17 // fault_fencing does not wait for a start on hung storage
 	featureSelfFenced    = 17 // a watchdog rules out no VM that was added in its node's absence, also after a restart of cmand
 	featureCutOffWait    = 17 // the deadline for an absent node that is fabric-fenced already includes the end of its guests

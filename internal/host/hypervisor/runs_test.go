@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/cluster"
@@ -62,6 +63,31 @@ func TestAbandonedStart(t *testing.T) {
 	want("while libvirtd works on it", true)
 	p.source.set("web", shutOff, 0, false)
 	want("after it has failed", false)
+}
+
+func TestAwaitStart(t *testing.T) {
+	const running, paused, startingUp, shutOff = 1, 3, 11, 5
+	p := newPair(t)
+	p.host.limits.ask = defaultLimits.ask
+	await := func(limit time.Duration) error {
+		svc := vm("web")
+		svc.VM.StartTimeout = limit
+		return p.host.AwaitStart(t.Context(), svc, "")
+	}
+	wantFailure := func(err error, text string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), text) || errors.Is(err, cluster.ErrUnstarted) {
+			t.Errorf("AwaitStart = %v; want %q, for a start that needs a stop", err, text)
+		}
+	}
+	p.source.set("web", shutOff, 0, false)
+	wantFailure(await(time.Minute), "libvirtd has not started the VM")
+	p.source.set("web", paused, startingUp, true)
+	wantFailure(await(100*time.Millisecond), "timed out")
+	time.AfterFunc(50*time.Millisecond, func() { p.source.set("web", running, 1, true) })
+	if err := await(time.Minute); err != nil {
+		t.Errorf("AwaitStart of a start that succeeds: %v", err)
+	}
 }
 
 func TestDifferenceMustBeSteady(t *testing.T) {

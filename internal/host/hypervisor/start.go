@@ -53,7 +53,7 @@ func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.
 	defer cancel()
 	from, definition, runs, err := h.prepareStart(limited, svc, record)
 	if err == nil && !runs {
-		limit := orDefault(svc.VM.StartTimeout, h.limits.start+h.limits.forMemory(domxml.SizeOf(definition).Memory))
+		limit := h.startLimit(svc, definition)
 		limited, cancel := context.WithDeadlineCause(ctx, began.Add(limit), timedOut(limit))
 		defer cancel()
 		runs, err = h.start(limited, svc, from, definition)
@@ -65,6 +65,36 @@ func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.
 	h.startNotes.Delete(svc.Name)
 	return nil
 }
+
+// startLimit returns how long the start of a VM may take.
+func (h *Host) startLimit(svc conf.Service, definition string) time.Duration {
+	return orDefault(svc.VM.StartTimeout, h.limits.start+h.limits.forMemory(domxml.SizeOf(definition).Memory))
+}
+
+// AwaitStart waits for the result of a start that an earlier cmand has requested. It starts nothing.
+func (h *Host) AwaitStart(ctx context.Context, svc conf.Service, definition string) error {
+	ctx, cancel := withLimit(ctx, h.startLimit(svc, definition))
+	defer cancel()
+	m, err := retryQuery(ctx, h.limits.again, func() (cluster.VM, error) {
+		m, _, err := h.findVM(ctx, svc.Name)
+		if err == nil && m.InTransition() {
+			err = errStillStarting
+		}
+		return m, err
+	})
+	switch {
+	case err == nil && !m.Running:
+		err = errors.New("cmand was restarted during the start, and libvirtd has not started the VM")
+	case err == nil && svc.VM.StatusProgram != "":
+		err = h.awaitProgram(ctx, svc)
+	}
+	if err != nil {
+		return &StartError{VM: svc.Name, Begun: true, Err: err} // the stop then releases the disks
+	}
+	return nil
+}
+
+var errStillStarting error = unanswered{errors.New("the VM is still starting")}
 
 // noteOnce logs a message about a VM, but suppresses a repeated text until the VM starts successfully. It is
 // for messages that every retry of a failing start would produce.
@@ -210,7 +240,7 @@ func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from sou
 		}
 		m, err := h.startable(ctx, own, svc, from)
 		if err == nil && m.State == "paused" && m.Reason == "starting up" {
-			return false, unanswered{errors.New("the VM is still starting")}
+			return false, errStillStarting
 		}
 		return m.Running, err
 	}, func(ctx context.Context, l *link) error {
