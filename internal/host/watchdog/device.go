@@ -118,7 +118,11 @@ func (d *device) pet(warn func(string, ...any)) {
 	ticker := time.NewTicker(d.window() / 3)
 	defer ticker.Stop()
 	for failed := false; ; {
-		if d.mayPet() && monotonic() >= d.withheld {
+		var retry <-chan time.Time
+		if !d.mayPet() {
+			// After a stall of the host, the event loop is about to permit it. The next tick could be too late.
+			retry = time.After(d.window() / 100)
+		} else if monotonic() >= d.withheld {
 			err := d.keepalive()
 			if err != nil && !failed {
 				warn("the watchdog device does not work as agreed", "device", d.path, "err", err)
@@ -127,6 +131,7 @@ func (d *device) pet(warn func(string, ...any)) {
 		}
 		select {
 		case <-ticker.C:
+		case <-retry:
 		case <-d.stop:
 			return
 		}

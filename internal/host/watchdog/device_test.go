@@ -177,3 +177,26 @@ func TestModuleParameter(t *testing.T) {
 		}
 	}
 }
+
+// After a stall of the whole host, a keepalive can be due before the event loop has permitted it again.
+func TestSkippedKeepaliveIsMadeUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := softdog()
+		d, err := devicesOf(t, m.open).arm("w", 9*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.endPetting()
+		d.until.Store(0)
+		time.Sleep(8500 * time.Millisecond)
+		d.until.Store(int64(unlimited))
+		time.Sleep(400 * time.Millisecond)
+		d.until.Store(0) // the next regular keepalive would coincide with the reset
+		if time.Sleep(8 * time.Second); m.fate() != "" {
+			t.Fatalf("a host that was permitted a keepalive in time gets %q", m.fate())
+		}
+		if time.Sleep(time.Second); m.fate() != "reset" {
+			t.Errorf("a host without that permission gets %q; want a reset", m.fate())
+		}
+	})
+}
