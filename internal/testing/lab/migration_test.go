@@ -256,7 +256,8 @@ func (l migrationLab) killInMigration(t *testing.T, vm, victim string) {
 		h.Signal(syscall.SIGKILL, func(p Process) bool { return strings.HasPrefix(p.Name, "sshd") })
 		startSSHD(t, h)
 	default:
-		h.Signal(syscall.SIGKILL, Named(process))
+		// A relay has the daemon's name until it has started.
+		h.Signal(syscall.SIGKILL, func(p Process) bool { return Named(process)(p) && !strings.Contains(p.Command, "\x00relay\x00") })
 		must(t, h.Start(t.Context(), process))
 	}
 	l.awaitMembers(t, vmDeadline, l.Hosts...)
