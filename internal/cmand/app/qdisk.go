@@ -148,7 +148,7 @@ func activateUnit(ctx context.Context) {
 	}
 }
 
-// resetNode reboots this node, after a short delay that lets the reason reach the log and the quorum disk.
+// resetNode reboots this node, after a short delay that lets the reason reach the log, the quorum disk and the other nodes.
 func resetNode(log *slog.Logger) {
 	time.AfterFunc(flushTime/4, func() { _ = os.Stderr.Sync() })
 	time.Sleep(flushTime)

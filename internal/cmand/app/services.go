@@ -12,7 +12,6 @@ import (
 
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/resource"
-	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/conf"
 )
 
@@ -50,7 +49,7 @@ func openServices(p paths, vmHost *hypervisor.Host, log *slog.Logger) (*resource
 func resetHost(log *slog.Logger) func(why string) {
 	return func(why string) {
 		log.Error("rebooting this node", "because", why)
-		log.Error("cannot reboot this node", "err", watchdog.Reboot())
+		resetNode(log)
 	}
 }
 

@@ -202,6 +202,9 @@ func TestFailedRecovery(t *testing.T) {
 		shell(t, p.host1, "touch /run/unstoppable && rm /run/app")
 		awaitOutputWithin(t, 3*time.Minute, p.host2, "can neither run nor stop service:app", "sh", "-c", "clustat --history | grep evict")
 		p.awaitApp(t, p.host2)
+		if logged(t, p.host1, "cmand.log", "rebooting this node") == 0 {
+			t.Error("host1 has reset itself before its log had the reason")
+		}
 		p.wantOnlyOn(t, "web", p.host2, 1)
 		shell(t, p.host2, "tail -n 1 "+sharePath(p.share.name)+"/local | grep -x stop")
 	})
