@@ -306,9 +306,11 @@ func (s *Sim) named(word string) *host {
 	return s.host(cluster.NodeID(id))
 }
 
-// tamper starts or moves a VM as virsh does.
+// tamper starts or moves a VM as virsh does. It leaves a VM alone while libvirtd is starting it. virsh cannot migrate
+// that domain, and a start elsewhere would be a second copy by the administrator, which only the start guard can refuse.
 func (s *Sim) tamper(h *host, verb, name string) {
-	if !h.powered {
+	beingStarted := slices.ContainsFunc(s.hosts, func(o *host) bool { return o.Starting[name] })
+	if !h.powered || beingStarted {
 		return
 	}
 	for _, o := range s.hosts {
