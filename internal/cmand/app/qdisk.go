@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -146,11 +145,4 @@ func activateUnit(ctx context.Context) {
 		defer cancel()
 		_ = proc.Run(ctx, exec.Command("systemctl", "start", "--no-block", "qdiskd.service"))
 	}
-}
-
-// resetNode reboots this node, after a short delay that lets the reason reach the log, the quorum disk and the other nodes.
-func resetNode(log *slog.Logger) {
-	time.AfterFunc(flushTime/4, func() { _ = os.Stderr.Sync() })
-	time.Sleep(flushTime)
-	log.Error("cannot reset this node", "err", watchdog.Reboot())
 }

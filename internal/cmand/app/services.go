@@ -46,13 +46,6 @@ func openServices(p paths, vmHost *hypervisor.Host, log *slog.Logger) (*resource
 	return h, nil
 }
 
-func resetHost(log *slog.Logger) func(why string) {
-	return func(why string) {
-		log.Error("rebooting this node", "because", why)
-		resetNode(log)
-	}
-}
-
 // runVM uses the hypervisor to perform the action of the RHCS vm agent, for a VM inside a service
 // (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions").
 func runVM(ctx context.Context, h *hypervisor.Host, c resource.Call) error {
