@@ -67,6 +67,7 @@ func localAlarms(ctx context.Context, h *host, out *notes) error {
 		return nil
 	}
 	st.Lasting = nil // the doctor is asked about this moment
+	st.LinksDown = h.stillDown(ctx, st.LinksDown)
 	for _, a := range alarm.List(alarm.Facts{Status: st}) {
 		f := findingOf(a)
 		if unused := a.Code == alarm.DeviceOffline && st.Device.Disk != nil && st.Device.Disk.Unused; unused {
@@ -79,6 +80,20 @@ func localAlarms(ctx context.Context, h *host, out *notes) error {
 		}
 	}
 	return nil
+}
+
+// stillDown drops the links that have come up since cmand's last sample, such as one that was just added or repaired.
+func (h *host) stillDown(ctx context.Context, sampled []cluster.Link) []cluster.Link {
+	if len(sampled) == 0 || h.Membership == nil {
+		return sampled
+	}
+	now, err := h.Membership(ctx)
+	if err != nil {
+		return sampled
+	}
+	return slices.DeleteFunc(slices.Clone(sampled), func(l cluster.Link) bool {
+		return slices.ContainsFunc(now.Nodes, func(n cluster.Voter) bool { return n.ID == l.Node && l.Number < len(n.Links) && n.Links[l.Number] })
+	})
 }
 
 // WithAlarms completes the findings of the nodes with the alarms of the cluster, and with what is unproven. It also

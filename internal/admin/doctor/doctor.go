@@ -58,6 +58,8 @@ type Host struct {
 	Reverse func(ctx context.Context, addr string) ([]string, error)
 	// Status returns the cluster status from the local cmand. The field may be nil.
 	Status func(ctx context.Context) (cluster.Status, error)
+	// Membership returns what corosync knows at this moment, through the local cmand. The field may be nil.
+	Membership func(ctx context.Context) (cluster.VoteTable, error)
 	// Watchdog asks the watchdog process for its device. The field may be nil.
 	Watchdog func(ctx context.Context) (watchdog.Armed, error)
 	// Login logs in to another node as a migration does.

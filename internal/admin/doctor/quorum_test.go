@@ -33,6 +33,30 @@ func TestQuorumNamesTheLocalProblem(t *testing.T) {
 	}
 }
 
+func TestLinkThatHasJustComeUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		links    []bool
+		err      error
+		findings int
+	}{
+		"up":        {links: []bool{true, true}},
+		"down":      {links: []bool{true, false}, findings: 1},
+		"unknown":   {findings: 1},
+		"no answer": {err: context.DeadlineExceeded, findings: 1},
+	} {
+		h := Host{Conf: &conf.Config{}, Node: &conf.Node{Name: "a"}}
+		h.Status = func(context.Context) (cluster.Status, error) {
+			return cluster.Status{Quorate: true, LinksDown: []cluster.Link{{Node: 2, Number: 1}}}, nil
+		}
+		h.Membership = func(context.Context) (cluster.VoteTable, error) {
+			return cluster.VoteTable{Nodes: []cluster.Voter{{ID: 2, Links: c.links}, {ID: 3, Links: []bool{true, true}}}}, c.err
+		}
+		if got := examine(t.Context(), h, []check{{"quorum", localAlarms}}, time.Minute).Findings; len(got) != c.findings {
+			t.Errorf("%s: findings = %v; want %d", name, got, c.findings)
+		}
+	}
+}
+
 func TestUnusedQuorumDisk(t *testing.T) {
 	for _, voting := range []bool{false, true} {
 		device := cluster.QuorumDevice{Kind: cluster.DeviceDisk, Voting: voting, Problem: "no device", Disk: &cluster.DiskStatus{Unused: true}}

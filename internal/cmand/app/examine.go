@@ -77,7 +77,7 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 	return doctor.Host{
 		Root: "/", Conf: c, Node: me, File: p.config, Release: version, ActiveText: daemon.LastConfig(p.stateDir),
 		RunDir: p.runDir, StateDir: p.stateDir, KeyFile: keyFile(p, c), Home: home,
-		Run: doctor.Command, Space: doctor.Measure, Status: wire.New(p.socket).Status,
+		Run: doctor.Command, Space: doctor.Measure, Status: wire.New(p.socket).Status, Membership: wire.New(p.socket).Membership,
 		Watchdog: func(ctx context.Context) (watchdog.Armed, error) { return watchdog.Describe(ctx, watchdogSocket(p)) },
 		Lookup: func(ctx context.Context, name string) ([]netip.Addr, error) {
 			found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
