@@ -341,7 +341,7 @@ func TestHungNodeInABrowser(t *testing.T) {
 	l.hangs = hangs
 	l.mu.Unlock()
 	p.open("/")
-	p.await(`document.body.innerText.includes("is not responding. This page shows the state at")`)
+	p.await(`document.body.innerText.includes("is not responding.\nThis page shows the state at")`)
 	l.mu.Lock()
 	l.hangs = nil
 	l.mu.Unlock()

@@ -180,7 +180,8 @@ func (w workday) addVM() {
 	w.press("button.do")
 	w.runsOn("erp", 2)
 	w.open("/")
-	w.sees("#well strong", "vm:erp cannot restart: it needs 48 GiB and "+longName(3)+" has 24 GiB free.")
+	w.sees("#well strong", "vm:erp cannot restart.")
+	w.sees("#well strong ~ div", "Cause: it needs 48 GiB and "+longName(3)+" has 24 GiB free.")
 	w.fits("unprotected")
 	w.open(link("/node", "name", longName(2)))
 	w.press(`#now a[href^="/whatif"]`)
@@ -208,7 +209,8 @@ func (w workday) failedFencing() {
 	w.press(`form[action="/ack"] button`)
 	w.runsOn("wiki", 1)
 	w.open("/")
-	w.sees("#said", "vm:build is down: it needs 32 GiB")
+	w.sees("#said", "vm:build is down.")
+	w.sees("#said", "Cause: it needs 32 GiB")
 	w.fits("waiting")
 }
 
