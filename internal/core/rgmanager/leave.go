@@ -66,6 +66,7 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 // do without it, or if there is no quorum.
 func (m *Manager) depart() {
 	m.followStop()
+	m.noteLeftGuests()
 	m.withdrawWatchdogs()
 	for id, n := range m.allNodes {
 		stranded := n.State == ready && m.Stopping && m.Empties(id)

@@ -163,6 +163,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	n.Restarting = n.Restarting && to != down && !to.victim()
 	n.SeenToFail = n.SeenToFail && to != down && to != dormant
 	n.ConfirmedOff, n.SelfFenced = to == down && !n.isMember(), false
+	n.LeftGuests = n.LeftGuests && to != dormant && !n.ConfirmedOff
 	n.Expelled = n.Expelled && to != down && to != dormant
 	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {

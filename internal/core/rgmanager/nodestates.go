@@ -34,12 +34,14 @@ type NodeStates struct {
 	Failed cluster.NodeIDs `json:",omitempty"`
 	// SelfFenced lists the nodes that are down only by their watchdogs, and may still run unmanaged guests.
 	SelfFenced cluster.NodeIDs `json:",omitempty" since:"17"`
+	// LeftGuests lists the nodes that were last known to run guests while their cmand was stopped.
+	LeftGuests cluster.NodeIDs `json:",omitempty" since:"17"`
 }
 
 // Equal reports whether two attendances are the same.
 func (a NodeStates) Equal(b NodeStates) bool {
 	sameFencing := maps.Equal(a.FabricFenced, b.FabricFenced) && slices.Equal(a.Failed, b.Failed) && slices.Equal(a.SelfFenced, b.SelfFenced)
-	return a.Ring == b.Ring && maps.Equal(a.Nodes, b.Nodes) && sameFencing
+	return a.Ring == b.Ring && maps.Equal(a.Nodes, b.Nodes) && sameFencing && slices.Equal(a.LeftGuests, b.LeftGuests)
 }
 
 // LastKnown is what a starting cmand knows about its latest quorum, and about its own absence since.
@@ -88,6 +90,9 @@ func (m *Manager) NodeStates() NodeStates {
 		if m.node(id).SelfFenced {
 			a.SelfFenced = a.SelfFenced.With(id)
 		}
+		if m.leftGuests(id) {
+			a.LeftGuests = a.LeftGuests.With(id)
+		}
 		if n := m.node(id); n.down() && n.fabricFenced() {
 			a.FabricFenced[id] = n.BootID
 		}
@@ -128,6 +133,9 @@ func (m *Manager) keepLastKnown(ev View) {
 	for _, r := range ev.LastKnown {
 		for id, n := range m.allNodes {
 			n.SeenToFail = n.SeenToFail || r.sawFail(id)
+			if r.NodeStates.LeftGuests.Has(id) && !n.isMember() {
+				m.setLeftGuests(id, true)
+			}
 		}
 	}
 	switch {
@@ -137,7 +145,7 @@ func (m *Manager) keepLastKnown(ev View) {
 		m.LastKnown = maps.Clone(ev.LastKnown)
 	}
 	for id, r := range m.LastKnown {
-		r.NodeStates.Failed = nil // SeenToFail holds it now
+		r.NodeStates.Failed, r.NodeStates.LeftGuests = nil, nil // the nodes hold them now
 		if m.protocol < featureSelfFenced {
 			r.NodeStates.SelfFenced = nil
 		}

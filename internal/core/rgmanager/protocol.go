@@ -22,6 +22,7 @@ const (
 	featureSelfFenced    = 17 // a watchdog rules out no VM that was added in its node's absence, also after a restart of cmand
 	featureCutOffWait    = 17 // the deadline for an absent node that is fabric-fenced already includes the end of its guests
 	featureLocateStopped = 17 // a stopped service is looked for wherever it may run, also if it could not start
+	featureLeftGuests    = 17 // startup fencing spares a silent node that was last known to run guests without cmand
 	featureLongOptions   = 17 // the start guard's refusal, which enters the history, names the long option of a move
 )
 
@@ -60,7 +61,7 @@ func (m *Manager) dropProtocol17() {
 		s.Impairment.Discrepancy = cluster.Discrepancy{}
 	}
 	for _, n := range m.allNodes {
-		n.Health.Replicas = nil
+		n.Health.Replicas, n.LeftGuests = nil, false
 		if n.Audit != nil {
 			n.Audit = new(m.SupportedAudit(*n.Audit))
 		}

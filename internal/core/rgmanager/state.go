@@ -117,6 +117,9 @@ type node struct {
 	ConfirmedOff bool `json:"SaidOff,omitempty"`
 	// SeenToFail is set if the node was a member and was lost without notice, until it rejoins or is known to be down.
 	SeenToFail bool `json:",omitempty"`
+	// LeftGuests is set if the node was last known to keep guests running without its cmand, until it rejoins or is
+	// confirmed to be off. See Manager.leftGuests.
+	LeftGuests bool `json:",omitempty" since:"17"`
 	// SelfFenced is set if the node is down only by its watchdog, which does not end unmanaged guests.
 	SelfFenced bool `json:",omitempty"`
 	// Expelled is set if fault_fencing has ended the node's latest membership.

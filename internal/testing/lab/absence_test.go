@@ -192,3 +192,33 @@ func TestStoppedPeer(t *testing.T) {
 	}
 	awaitText(t, r.host1, "the watchdog process killed the VM", "clustat", "--history", "vm:vm1")
 }
+
+// A host that returns from a power cut cannot reach its peer, whose stopped cmand has left a frozen guest. It spares
+// that peer until an administrator fences it.
+func TestSilentStoppedPeer(t *testing.T) {
+	prereq.Long(t)
+	p := newWitnessPair(t, "vm1", "vm2")
+	p.form(t, shortJoin...)
+	managed, frozen := p.guests[0], p.guests[1]
+	p.place(t, p.host1, managed)
+	p.place(t, p.host2, frozen)
+	run(t, p.host1, "clusvcadm", "--freeze", "vm:"+frozen.name)
+	boot := frozen.checkHistory(t)
+	must(t, p.host2.WriteFile("/root/systemctl", "#!/bin/sh\n", 0o755)) // no restart is queued, so cmand leaves
+	p.endUnit(t, p.host2)
+	shell(t, p.host2, `nft 'add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in tcp dport 22 drop'`)
+	p.await(t, p.host1, "is alone", func(st pairStatus) bool { return len(st.Device.Disk.Visible) == 1 && !st.Members[1].Manager })
+	run(t, p.host1, "clusvcadm", "--sync", "vm:"+managed.name)
+
+	must(t, p.host1.PowerOff())
+	p.bringUp(t, p.host1)
+	p.await(t, p.host1, "has quorum", func(st pairStatus) bool { return len(st.Fencing) == 1 })
+	awaitText(t, p.host1, "may still run guests", "clustat", "--history")
+	time.Sleep(p.conf.FenceDaemon.PostJoinDelay)
+	if a := frozen.awaitWrite(t, time.Minute, time.Now(), p.host2); a.boot != boot {
+		t.Fatalf("the frozen guest is in boot %d; want %d", a.boot, boot)
+	}
+
+	run(t, p.host1, "fence_node", p.host2.ClusterName())
+	p.awaitGuests(t, p.host1, managed)
+}

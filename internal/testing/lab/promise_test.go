@@ -22,12 +22,12 @@ func TestFrozenGuestOutlivesThePair(t *testing.T) {
 	setBMCs(t, false, p.host2)
 	must(t, p.host2.Cut(t.Context(), Cluster))
 	p.bringUp(t, p.host1)
-	eventually(t, p.conf.FenceDaemon.PostJoinDelay+witnessDeadline, "fence_watchdog fails", func() string {
+	eventually(t, p.conf.FenceDaemon.PostJoinDelay+witnessDeadline, "host1 spares host2", func() string {
 		if logged(t, p.host1, "cmand.log", "fence "+p.host2.ClusterName()+" success") > 0 {
 			t.Fatal("host2 counts as fenced while its guest runs")
 		}
-		if time.Sleep(time.Second); logged(t, p.host1, "cmand.log", "had no armed watchdog") == 0 {
-			return "it has not been tried"
+		if time.Sleep(time.Second); logged(t, p.host1, "cmand.log", "may still run guests") == 0 {
+			return "it has not decided"
 		}
 		return ""
 	})
