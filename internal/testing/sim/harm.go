@@ -116,8 +116,7 @@ func (s *Sim) sampleFaults() {
 }
 
 // noteFaults records the faults that a host and its guests have now. Storage counts only if a guest suffers from it.
-// The absence of a cmand that has left on purpose is not a fault, unless it was isolated in maintenance mode:
-// the others then miss that node, and the administrator has it fenced by ending the mode.
+// The absence of a cmand that has left on purpose is not a fault, unless it was isolated.
 func (s *Sim) noteFaults(h *host) {
 	p := h.proc
 	absent := p == nil || p.stalledUntil > s.now || h.ring == nil || h.ring.torn
@@ -149,6 +148,13 @@ func (s *Sim) noteFaults(h *host) {
 	if fault {
 		s.nodeFaultAt[h.ID] = s.now
 	}
+}
+
+// leavesIsolated reports whether the others take a leaving node for lost, and are right to fence it. In maintenance
+// mode, the administrator has it fenced by ending the mode. Otherwise that holds only if it leaves no guest behind.
+func (p *process) leavesIsolated() bool {
+	othersContinue := slices.ContainsFunc(p.h.s.hosts, func(o *host) bool { return o.proc != nil && o.proc.hasQuorum() })
+	return !p.hasQuorum() && (p.h.disarmed || othersContinue && len(p.h.Runs) == 0)
 }
 
 // leavesUnheard reports whether the peer in a split pair cannot know that a cmand leaves on purpose, and will fence its

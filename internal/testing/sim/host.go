@@ -53,7 +53,7 @@ type host struct {
 	expected      int      // votes that corosync has learned to expect
 	registered    bool     // with its storage
 	disarmed      bool     // by maintenance mode, since its boot
-	leftIsolated  bool     // in maintenance mode
+	leftIsolated  bool     // see process.leavesIsolated
 	leftUnheard   bool     // see process.leavesUnheard
 	unwitnessed   bool     // the witness hung on all hosts when disarmed last changed
 	switchedAt    int64    // when disarmed last changed

@@ -356,7 +356,7 @@ func (p *process) end(err error) {
 	left := errors.Is(err, local.ErrLeft)
 	if left {
 		h.disk.record.Clean = true
-		h.leftIsolated, h.leftUnheard = h.disarmed && !p.hasQuorum(), p.leavesUnheard()
+		h.leftIsolated, h.leftUnheard = p.leavesIsolated(), p.leavesUnheard()
 	} else {
 		for _, o := range p.tasks {
 			o.cancel()
