@@ -64,7 +64,7 @@ mkdir -p "$root/src"
 find "$root/src" -mindepth 1 -maxdepth 1 ! -name bin -exec rm -rf {} +
 tar -C "$checkout" --exclude=./{.git,.test-long,bin,dist} -c . | tar -C "$root/src" --no-same-owner -x
 if [ -e "$checkout/.git" ]; then
-	git clone -q --bare --no-hardlinks "$checkout" "$root/src/.git"
+	git clone -q --bare --no-hardlinks --dissociate "$checkout" "$root/src/.git"
 	git -C "$root/src" config core.bare false
 	git -C "$root/src" reset -q
 fi
