@@ -3,9 +3,10 @@
 #
 # Installs the Debian packages named in deps/LIST.txt without starting or enabling a daemon.
 # In a list, A|B means A if the release has it, otherwise B. The list "demo" also builds the
-# lab's guest, and "test" the kernel of its QEMU hosts. "arm64", "platforms" and "libvirt13" build
-# the parts of other platforms. Stale files in the cache are removed. If nothing is missing or stale,
-# the script needs neither root nor the network. On RHEL, deps/rhel.txt replaces "build" and "packages".
+# lab's guest. "test" builds the kernel of its QEMU hosts, and downloads the previous release's Go
+# modules. "arm64", "platforms" and "libvirt13" build the parts of other platforms. Stale files in the
+# cache are removed. If nothing is missing or stale, the script needs neither root nor the network.
+# On RHEL, deps/rhel.txt replaces "build" and "packages".
 set -euo pipefail
 
 lab=$(dirname "$(readlink -f "$0")")
@@ -102,6 +103,16 @@ fetch_kernel() {
 	mv "$tmp"/linux-image-*.deb "$2"
 }
 
+# fetch_previous_modules downloads the Go modules of the previous release's cmand. The upgrade tests
+# build it inside the lab, which has no network. They also report a clone that lacks that release.
+fetch_previous_modules() (
+	previous=$(mktemp -d)
+	trap 'rm -rf "$previous"' EXIT
+	cd "$lab/../../.."
+	testdata/previous/checkout "$previous" 2>/dev/null || exit 0
+	go list -C "$previous" -deps ./cmd/cmand >/dev/null || die "cannot download the Go modules of the previous release."
+)
+
 # build NAME FLAVOUR PACKAGE SCRIPT SOURCE... builds $cache/NAME from one of Debian's kernels,
 # unless it is current.
 build() {
@@ -163,6 +174,7 @@ if $needs_guest; then
 fi
 if [[ " $* " == *' test '* ]]; then
 	build host amd64 host-kernel.deb "$lab/deps/host-kernel.sh"
+	fetch_previous_modules
 fi
 if [[ " $* " == *' arm64 '* ]]; then
 	build_platform arm64 "$lab/deps/sysroot.sh" "$lab/deps/build.txt"
