@@ -47,7 +47,7 @@ func TestBootConflictsReachOtherMembers(t *testing.T) {
 		restart(2, host, rgmanager.NewestProtocol)
 		want("after the join", "[pacemaker]")
 		restart(3, o, rgmanager.OldestProtocol)
-		want("with an older member", "[]")
+		want("with an older member", "[pacemaker]")
 		restart(3, o, rgmanager.NewestProtocol)
 		want("after its upgrade", "[pacemaker]")
 		host.disabled.Store(true)

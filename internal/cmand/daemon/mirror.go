@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/model/cluster"
@@ -72,10 +71,6 @@ func (l *mirrorLink) View(ctx context.Context, peer cluster.NodeID, vms []string
 }
 
 func (l *mirrorLink) Ask(ctx context.Context, peer cluster.NodeID, r mirror.Request) (mirror.Reply, error) {
-	mixed := false
-	if l.d.query(ctx, func() { mixed = l.d.mixedReleases() }); mixed {
-		return mirror.Reply{}, replica.ErrNotYet
-	}
 	ctx, cancel := context.WithTimeoutCause(ctx, mirrorTime+time.Second, errLate)
 	defer cancel()
 	a := l.d.askMember(ctx, peer, mirrorTime, func(q *question) unreplicated { return unreplicated{Mirror: &mirrorQuestion{*q, r}} })

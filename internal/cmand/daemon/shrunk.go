@@ -21,7 +21,7 @@ type sizedDevice struct {
 	Size int64
 }
 
-// seenSize is the size of a device on one node, or zero if the node cannot tell. A node with release 0.9 never can.
+// seenSize is the size of a device on one node, or zero if the node cannot tell.
 type seenSize struct {
 	Size int64
 	// Current is set if the node has just read the size from the storage.

@@ -24,9 +24,6 @@ func (c *Core) syncHealth() {
 		return
 	}
 	report := m.WithPortless(c.local, c.health)
-	if !m.ReportsReplicas() {
-		report.Replicas = nil
-	}
 	inFlight := c.healthSent.Equal(report) && c.now.Sub(c.healthSentAt) < healthResend
 	if outdated := !m.Health(c.local).Equal(report) || !c.healthSent.Equal(report); outdated && !inFlight {
 		c.healthSent, c.healthSentAt = report, c.now
@@ -56,9 +53,7 @@ const healthResend = time.Second
 func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
 	m := c.replica.Manager()
 	report := rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Active: h.Active, Detail: c.Conf().Secrets.Redact(h.Detail)}
-	if m.ReportsDiscrepancies() {
-		report.Discrepancy = cluster.Discrepancy{Kind: h.Discrepancy.Kind, Detail: c.Conf().Secrets.Redact(h.Discrepancy.Detail)}
-	}
+	report.Discrepancy = cluster.Discrepancy{Kind: h.Discrepancy.Kind, Detail: c.Conf().Secrets.Redact(h.Discrepancy.Detail)}
 	if m.IsNews(report) {
 		c.multicast(report)
 	}

@@ -109,13 +109,14 @@ func (e *ReleaseError) Error() string {
 // upgradePaths maps the newest protocol version of a release that cannot share a cluster with
 // this one to the steps of a rolling upgrade.
 var upgradePaths = map[int]string{
-	9:  "from release 0.2 goes through 0.3, 0.4, 0.5, 0.6, 0.7, 0.8 and 0.9: upgrade all nodes to 0.3 first",
-	10: "from release 0.3 goes through 0.4, 0.5, 0.6, 0.7, 0.8 and 0.9: upgrade all nodes to 0.4 first",
-	11: "from release 0.4 goes through 0.5, 0.6, 0.7, 0.8 and 0.9: upgrade all nodes to 0.5 first",
-	12: "from release 0.5 goes through 0.6, 0.7, 0.8 and 0.9: upgrade all nodes to 0.6 first",
-	13: "from release 0.6 goes through 0.7, 0.8 and 0.9: upgrade all nodes to 0.7 first",
-	14: "from release 0.7 goes through 0.8 and 0.9: upgrade all nodes to 0.8 first",
-	15: "from release 0.8 goes through 0.9: upgrade all nodes to 0.9 first",
+	9:  "from release 0.2 goes through 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9 and 0.10: upgrade all nodes to 0.3 first",
+	10: "from release 0.3 goes through 0.4, 0.5, 0.6, 0.7, 0.8, 0.9 and 0.10: upgrade all nodes to 0.4 first",
+	11: "from release 0.4 goes through 0.5, 0.6, 0.7, 0.8, 0.9 and 0.10: upgrade all nodes to 0.5 first",
+	12: "from release 0.5 goes through 0.6, 0.7, 0.8, 0.9 and 0.10: upgrade all nodes to 0.6 first",
+	13: "from release 0.6 goes through 0.7, 0.8, 0.9 and 0.10: upgrade all nodes to 0.7 first",
+	14: "from release 0.7 goes through 0.8, 0.9 and 0.10: upgrade all nodes to 0.8 first",
+	15: "from release 0.8 goes through 0.9 and 0.10: upgrade all nodes to 0.9 first",
+	16: "from release 0.9 goes through 0.10: upgrade all nodes to 0.10 first",
 }
 
 // upgradeAdvice returns the remedy for releases that cannot share a cluster. `older` is the newest protocol

@@ -26,7 +26,7 @@ func (m *Manager) storeTestResults(ev Event) {
 	case FenceChecked:
 		m.fenceChecked(ev)
 	case Audited:
-		m.node(ev.Node).Audit = new(m.SupportedAudit(ev.Audit))
+		m.node(ev.Node).Audit = new(ev.Audit)
 	}
 }
 

@@ -120,6 +120,6 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 
 // unknownToWatchdog reports whether a VM was added after a lost node had last reported it as an unmanaged guest.
 func (m *Manager) unknownToWatchdog(s *service, id cluster.NodeID) bool {
-	added := m.protocol >= featureSelfFenced && s.State == cluster.Uninitialized
+	added := s.State == cluster.Uninitialized
 	return added && slices.ContainsFunc(m.node(id).Size.Unmanaged, func(g cluster.Guest) bool { return g.Running && "vm:"+g.Name == s.name })
 }

@@ -82,7 +82,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 			m.awaitCapacity(s, online)
 		}
 		// Until the nodes have answered, the service keeps its exclusive rivals off them, and may depend on one of those.
-		blocksRivals := m.protocol >= featureLocateStopped && s.State == cluster.Stopped
+		blocksRivals := s.State == cluster.Stopped
 		if len(s.MayRun) > 0 && (m.startable(s) || blocksRivals) {
 			m.begin(s, &job{Kind: locateOnly, Origin: s.MayRun[0], Why: reason.New(whyNoNodeMayRun)})
 		}

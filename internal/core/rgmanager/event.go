@@ -108,7 +108,7 @@ type (
 		// Detour is the name at which a Migrate has reached its target, because the usual network failed.
 		Detour string `json:",omitempty"`
 		// NoConnection is set if the target of a Migrate has not accepted an SSH connection.
-		NoConnection bool `json:",omitempty" since:"17"`
+		NoConnection bool `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 		Quiet   bool                     `json:",omitempty"` // part of an endless retry, so not logged
@@ -180,7 +180,7 @@ type (
 		// OffVMs are the sorted VMs that the process table has ruled out instead.
 		OffVMs []string `json:",omitempty"`
 		// Starting has those of Running whose start may still fail.
-		Starting []string `json:",omitempty" since:"17"`
+		Starting []string `json:",omitempty"`
 	}
 
 	// Broken reports that a service has failed on the node where it should be running.
@@ -288,7 +288,7 @@ type FindResult struct {
 	// Emigrated is set if the VM's last run on the node ended with a migration that cmand did not make.
 	Emigrated bool `json:",omitempty"`
 	// Saved answers FindQuery.Saved.
-	Saved cluster.SavedMemory `json:",omitempty" since:"17"`
+	Saved cluster.SavedMemory `json:",omitempty"`
 	// DiskUser names an unmanaged guest on the node that has the VM's UUID or one of its disks.
 	DiskUser string `json:",omitempty"`
 	// DeviceUses lists what uses the file systems of a <service> that does not run on the node.

@@ -32,7 +32,7 @@ type Impaired struct {
 	Detail  string
 	Active  bool `json:",omitempty"` // as in cluster.Health
 
-	Discrepancy cluster.Discrepancy `json:",omitzero" since:"17"`
+	Discrepancy cluster.Discrepancy `json:",omitzero"`
 }
 
 func (Impaired) kind() string { return "impaired" }
@@ -58,7 +58,7 @@ type impairment struct {
 	// Active is set if the guest completes disk requests although a probe of its storage fails.
 	Active bool `json:",omitempty"`
 
-	Discrepancy cluster.Discrepancy `json:",omitzero" since:"17"`
+	Discrepancy cluster.Discrepancy `json:",omitzero"`
 }
 
 // pausedForGood reports whether a guest is paused on a handle that will never work again, while a new one would.
@@ -78,9 +78,7 @@ func (m *Manager) impaired(ev Impaired) {
 	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {
 		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, reason.Shorten(ev.Detail)
 		s.Impairment.Active = ev.Active
-		if m.ReportsDiscrepancies() {
-			s.Impairment.Discrepancy = cluster.Discrepancy{Kind: ev.Discrepancy.Kind, Detail: reason.Shorten(ev.Discrepancy.Detail)}
-		}
+		s.Impairment.Discrepancy = cluster.Discrepancy{Kind: ev.Discrepancy.Kind, Detail: reason.Shorten(ev.Discrepancy.Detail)}
 		s.Impairment.Overdue = s.Impairment.Overdue && ev.Fault.OfRequests()
 	}
 }

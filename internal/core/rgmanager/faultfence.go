@@ -220,7 +220,7 @@ func (m *Manager) advanceEvictions() {
 // startHangs reports whether a node's storage holds up the start of a VM, or the stop after that start has failed.
 func (m *Manager) startHangs(s *service, id cluster.NodeID) bool {
 	j := s.Job
-	if m.protocol < featureHungStarts || j == nil || j.Node != id {
+	if j == nil || j.Node != id {
 		return false
 	}
 	return (j.Phase == starting || j.Phase == cleaning) && m.hasProblem(s, id, isHungStorage)
@@ -283,7 +283,7 @@ func (m *Manager) evict(id cluster.NodeID) {
 // its next cmand would rejoin before the watchdog, its only fence device, resets it.
 func (m *Manager) wouldRejoinBlocked(s *service, id cluster.NodeID) bool {
 	blocked := s.State == cluster.Failed && m.hasProblem(s, id, isHungStorage)
-	return m.protocol >= featureHungStarts && blocked && m.watchdogMethod(id) == 0
+	return blocked && m.watchdogMethod(id) == 0
 }
 
 // recoverFailed moves a service from failed to stopped, so that it can start again. Its stop has failed on a node

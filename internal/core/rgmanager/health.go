@@ -180,9 +180,6 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	if !n.isMember() {
 		return
 	}
-	if !m.ReportsReplicas() { // an older member has joined since the report was sent
-		ev.Health.Replicas = nil
-	}
 	before := n.Health
 	n.Health, n.Spared = health{NodeHealth: ev.Health}, ""
 	m.reviseTrials(ev.Node, &before)

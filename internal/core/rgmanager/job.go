@@ -120,7 +120,7 @@ type job struct {
 	Emigrated bool   `json:",omitempty"`
 	DiskUser  string `json:",omitempty"`
 	// Saved summarizes FindResult.Saved.
-	Saved savedImage `json:",omitzero" since:"17"`
+	Saved savedImage `json:",omitzero"`
 	// DeviceUsers holds FindResult.DeviceUses by node, in the phase finding.
 	DeviceUsers map[cluster.NodeID][]cluster.DeviceUse `json:",omitempty"`
 

@@ -12,7 +12,7 @@ import (
 // noteLeftGuests has the members store which leaving nodes keep services running. It does not wait for the exit of
 // their cmand, because the other members may exit at the same time.
 func (m *Manager) noteLeftGuests() {
-	if !m.Quorate || m.protocol < featureLeftGuests {
+	if !m.Quorate {
 		return
 	}
 	// A failed service is a fault of its node, and no reason to keep the others waiting.
@@ -24,10 +24,6 @@ func (m *Manager) noteLeftGuests() {
 			m.intentChanged()
 		}
 	}
-}
-
-func (m *Manager) setLeftGuests(id cluster.NodeID, left bool) {
-	m.node(id).LeftGuests = left && m.protocol >= featureLeftGuests
 }
 
 // leftGuests reports whether a node was last known to keep guests running without its cmand.

@@ -13,12 +13,8 @@ import (
 // shutdown then pauses and repeats the refused migrations, instead of restarting their guests. It pauses again only
 // after a migration has succeeded, so a broken sshd costs one pause.
 
-const (
-	featureLoginPause = 17
-
-	// loginPause outlasts the 30 s of "ufw limit", which begin again with each refused connection.
-	loginPause = 35 * time.Second
-)
+// loginPause outlasts the 30 s of "ufw limit", which begin again with each refused connection.
+const loginPause = 35 * time.Second
 
 var whyAwaitsLogin = reason.Define("awaits-login", "its target has not accepted an SSH connection; the migration is repeated after a pause")
 
@@ -31,7 +27,7 @@ type refusedLogins struct {
 // noteRefusedLogin begins the pause, or begins it again, after a migration that could not connect.
 func (m *Manager) noteRefusedLogin(s *service) {
 	n := m.node(s.Owner)
-	if m.protocol < featureLoginPause || n.State != leaving || s.Vacated != s.Owner {
+	if n.State != leaving || s.Vacated != s.Owner {
 		return
 	}
 	if !slices.Contains(n.Logins.Services, s.name) {
@@ -77,13 +73,5 @@ func (m *Manager) loginPauseOver(id cluster.NodeID) {
 		for _, s := range waiting {
 			s.Vacated = 0
 		}
-	}
-}
-
-// forgetRefusedLogins clears the state of featureLoginPause.
-func (m *Manager) forgetRefusedLogins() {
-	for id, n := range m.allNodes {
-		n.Logins = refusedLogins{}
-		m.stopTimer(loginTimer, id)
 	}
 }

@@ -60,7 +60,6 @@ func TestShutdownRepeatsRefusedMigrations(t *testing.T) {
 		"no time for a pause":     {protocol: NewestProtocol, timeout: 30 * time.Second, stopped: 2},
 		"time for one pause":      {protocol: NewestProtocol, timeout: time.Minute, rounds: []int{1}, migrated: 1, stopped: 1},
 		"the whole cluster stops": {protocol: NewestProtocol, then: Leaving{Node: 2, HostShutdown: true}, stopped: 2},
-		"mixed releases":          {protocol: OldestProtocol, stopped: 2},
 	} {
 		p := refusingPeers{Manager: members(t, c.protocol, "")}
 		settings := *p.conf

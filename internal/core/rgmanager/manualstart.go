@@ -83,10 +83,7 @@ func (m *Manager) manualStartRefusal(s *service, ev ManualStart) string {
 	here, holder := m.nodeName(ev.From), m.holder(s.name)
 	place, command := s.name+" is "+s.State.String(), fmt.Sprintf("; to start it here, run 'clusvcadm -e %s -m %s'", s.name, here)
 	if s.Owner != 0 {
-		option := map[kind]string{migrate: "-M", relocate: "-r"}[s.moveKind()]
-		if m.protocol >= featureLongOptions {
-			option = map[kind]string{migrate: "--migrate", relocate: "--relocate"}[s.moveKind()]
-		}
+		option := map[kind]string{migrate: "--migrate", relocate: "--relocate"}[s.moveKind()]
 		place, command = place+" on "+m.nodeName(s.Owner), fmt.Sprintf("; to move it here, run 'clusvcadm %s %s -m %s'", option, s.name, here)
 	}
 	elsewhere := union(s.MayRun, m.blockers(s, ev.From)).Without(ev.From)

@@ -9,9 +9,6 @@ import (
 
 var whyMirrorSyncs = reason.Define("mirror-syncs", "DRBD resource {0} is resynchronizing")
 
-// ReportsReplicas reports whether all members support featureMirrors.
-func (m *Manager) ReportsReplicas() bool { return m.protocol >= featureMirrors }
-
 // Occupied reports whether an operation on a service is in progress.
 func (m *Manager) Occupied(name string) bool {
 	return m.Services[name] != nil && m.Services[name].Job != nil

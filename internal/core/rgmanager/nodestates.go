@@ -33,9 +33,9 @@ type NodeStates struct {
 	// Failed lists the unfenced nodes that the members have seen fail.
 	Failed cluster.NodeIDs `json:",omitempty"`
 	// SelfFenced lists the nodes that are down only by their watchdogs, and may still run unmanaged guests.
-	SelfFenced cluster.NodeIDs `json:",omitempty" since:"17"`
+	SelfFenced cluster.NodeIDs `json:",omitempty"`
 	// LeftGuests lists the nodes that were last known to run guests while their cmand was stopped.
-	LeftGuests cluster.NodeIDs `json:",omitempty" since:"17"`
+	LeftGuests cluster.NodeIDs `json:",omitempty"`
 }
 
 // Equal reports whether two attendances are the same.
@@ -134,7 +134,7 @@ func (m *Manager) keepLastKnown(ev View) {
 		for id, n := range m.allNodes {
 			n.SeenToFail = n.SeenToFail || r.sawFail(id)
 			if r.NodeStates.LeftGuests.Has(id) && !n.isMember() {
-				m.setLeftGuests(id, true)
+				m.node(id).LeftGuests = true
 			}
 		}
 	}
@@ -146,9 +146,6 @@ func (m *Manager) keepLastKnown(ev View) {
 	}
 	for id, r := range m.LastKnown {
 		r.NodeStates.Failed, r.NodeStates.LeftGuests = nil, nil // the nodes hold them now
-		if m.protocol < featureSelfFenced {
-			r.NodeStates.SelfFenced = nil
-		}
 		m.LastKnown[id] = r
 	}
 }

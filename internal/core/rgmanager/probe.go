@@ -142,7 +142,7 @@ func (m *Manager) probed(ev Probed) {
 // leftStartOpen reports whether libvirtd is still working on a start that a node's former cmand has requested.
 func (m *Manager) leftStartOpen(s *service, ev Probed) bool {
 	starts := s.Job != nil && s.Job.Phase == starting && s.Job.Node == ev.Node
-	return m.protocol >= featureOpenStarts && starts && slices.Contains(ev.Starting, s.name)
+	return starts && slices.Contains(ev.Starting, s.name)
 }
 
 // nodeAvailable starts and moves the services that were waiting for a node.

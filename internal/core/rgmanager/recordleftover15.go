@@ -3,8 +3,8 @@ package rgmanager
 import "fangnetz/internal/model/cluster"
 
 // A cluster that was upgraded from release 0.7 can still have the state of that release's rule for restored holders. All
-// replicas must treat it alike while one runs release 0.9. This file ends with protocol 16, as do vmRecord.HolderHad
-// and vmRecord.HolderLacks.
+// replicas must treat it alike while one runs release 0.10. vmRecord.HolderHad and vmRecord.HolderLacks
+// are part of protocol 17 for the same reason.
 
 // supersedeHolder ends the role of a holder that has joined without its generation, once another node has reported
 // that generation. A holder that has begun to run the VM again stays the holder.

@@ -22,7 +22,7 @@ type DevicesReplaced struct {
 	Service string
 	Devices []Replacement
 	// Shrunk has the new sizes of devices that have kept their identity, by path.
-	Shrunk map[string]int64 `json:",omitempty" since:"17"`
+	Shrunk map[string]int64 `json:",omitempty"`
 }
 
 func (DevicesReplaced) kind() string { return "devices replaced" }
@@ -55,9 +55,7 @@ func (m *Manager) devicesReplaced(ev DevicesReplaced) {
 	if s == nil {
 		return
 	}
-	if m.protocol >= featureShrunkDevices {
-		m.acceptShrunk(s, ev)
-	}
+	m.acceptShrunk(s, ev)
 	for _, d := range ev.Devices {
 		switch {
 		case !s.isTree():

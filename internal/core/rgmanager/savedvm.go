@@ -9,8 +9,6 @@ import (
 // is impossible or unsafe, the VM stays off, because a boot on any node would lose that memory. Once the VM has run in
 // the cluster, a saved image never delays a start.
 
-const featureSavedVMs = 17
-
 const savedRemedy = "to discard that memory, run 'virsh managedsave-remove {1}' there"
 
 var (
@@ -29,12 +27,12 @@ type savedImage struct {
 func (i savedImage) worthKeeping() bool { return i.On != 0 && i.Memory != cluster.MemoryOutdated }
 
 // markAdded is called when a VM enters cluster.conf. The record of a VM that is added again shows its earlier runs.
-func (m *Manager) markAdded(s *service) { s.Added = m.protocol >= featureSavedVMs }
+func (m *Manager) markAdded(s *service) { s.Added = true }
 
 // seeksSaved reports whether a job may be the first start of a VM. Unless the VM was just added, each node decides that by
 // its record.
 func (m *Manager) seeksSaved(s *service) bool {
-	starts := m.protocol >= featureSavedVMs && s.conf.VM != nil && s.Job.starts()
+	starts := s.conf.VM != nil && s.Job.starts()
 	return starts && (s.Added || m.VMRecords[s.name].Problem == "")
 }
 
@@ -72,15 +70,5 @@ func (m *Manager) startSaved(s *service) {
 	default:
 		j.declined = true
 		m.refuseStart(s, reason.New(whySavedUnusable, node, vm))
-	}
-}
-
-// forgetSavedVMs clears the state of featureSavedVMs.
-func (m *Manager) forgetSavedVMs() {
-	for _, s := range m.Services {
-		s.Added = false
-		if s.Job != nil {
-			s.Job.Saved = savedImage{}
-		}
 	}
 }

@@ -24,7 +24,6 @@ func TestFirstStartOfASavedVM(t *testing.T) {
 		"outdated":           {NewestProtocol, "vm:a", images{2: cluster.MemoryOutdated}, "", "boot on 1;"},
 		"two images":         {NewestProtocol, "vm:a", images{1: cluster.MemoryCurrent, 2: cluster.MemoryCurrent}, "", ""},
 		"beside old images":  {NewestProtocol, "vm:a", images{1: cluster.MemoryOutdated, 2: cluster.MemoryCurrent, 3: cluster.MemoryOutdated}, "", "resume on 2;"},
-		"mixed releases":     {OldestProtocol, "vm:a", current, "", "boot on 1;"},
 	} {
 		m, got := members(t, c.protocol, ""), ""
 		for pending := m.Step(Request{ID: "r", From: 1, Verb: cluster.Enable, Service: c.vm}); len(pending) > 0; pending = pending[1:] {

@@ -10,7 +10,7 @@ import (
 // says, what the administrator wants, what the nodes report, and the work in progress.
 type service struct {
 	// Added is set from the addition of a VM to cluster.conf until it runs.
-	Added bool `json:",omitempty" since:"17"`
+	Added bool `json:",omitempty"`
 
 	configured
 	wanted

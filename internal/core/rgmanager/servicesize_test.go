@@ -36,12 +36,10 @@ func TestServiceNeedsItsDeviceAtFullSize(t *testing.T) {
 }
 
 func TestEnableAcceptsShrunkDevice(t *testing.T) {
-	for protocol, want := range map[int]int64{featureShrunkDevices - 1: 20, featureShrunkDevices: 10} {
-		m := members(t, protocol, `<service name="s" autostart="0"/>`)
-		m.Services["service:s"].Trials.Sizes = map[string]int64{"/dev/a": 20}
-		m.Step(DevicesReplaced{From: 1, Service: "service:s", Shrunk: map[string]int64{"/dev/a": 10, "/dev/removed": 5}})
-		if got := m.ServiceSizes("service:s"); len(got) != 1 || got["/dev/a"] != want {
-			t.Errorf("protocol %d: the service needs %v; want %d bytes of /dev/a", protocol, got, want)
-		}
+	m := members(t, NewestProtocol, `<service name="s" autostart="0"/>`)
+	m.Services["service:s"].Trials.Sizes = map[string]int64{"/dev/a": 20}
+	m.Step(DevicesReplaced{From: 1, Service: "service:s", Shrunk: map[string]int64{"/dev/a": 10, "/dev/removed": 5}})
+	if got := m.ServiceSizes("service:s"); len(got) != 1 || got["/dev/a"] != 10 {
+		t.Errorf("the service needs %v; want 10 bytes of /dev/a", got)
 	}
 }

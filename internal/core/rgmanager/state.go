@@ -119,7 +119,7 @@ type node struct {
 	SeenToFail bool `json:",omitempty"`
 	// LeftGuests is set if the node was last known to keep guests running without its cmand, until it rejoins or is
 	// confirmed to be off. See Manager.leftGuests.
-	LeftGuests bool `json:",omitempty" since:"17"`
+	LeftGuests bool `json:",omitempty"`
 	// SelfFenced is set if the node is down only by its watchdog, which does not end unmanaged guests.
 	SelfFenced bool `json:",omitempty"`
 	// Expelled is set if fault_fencing has ended the node's latest membership.
@@ -150,7 +150,7 @@ type node struct {
 	// HostShutdown is set while a node leaves because its host shuts down.
 	HostShutdown bool `json:",omitempty"`
 	// Logins holds the migrations of a host shutdown that could not connect.
-	Logins refusedLogins `json:",omitzero" since:"17"`
+	Logins refusedLogins `json:",omitzero"`
 	// BusyOver is set when a leaving node no longer waits for busy VMs.
 	BusyOver bool `json:",omitempty"`
 	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.

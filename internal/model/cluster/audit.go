@@ -18,9 +18,9 @@ type Audit struct {
 	// HostUUID is libvirt's. It is empty if that is unknown, or if the cluster migrates no VMs by itself.
 	HostUUID string `json:",omitempty"`
 	// Damage has the node's reports that no administrator has dismissed.
-	Damage []Damage `json:",omitempty" since:"17"`
+	Damage []Damage `json:",omitempty"`
 	// BootConflicts is what the node would start at its next boot.
-	BootConflicts BootConflicts `json:",omitempty" since:"17"`
+	BootConflicts BootConflicts `json:",omitempty"`
 }
 
 // Equal reports whether two audits are identical.

@@ -112,7 +112,7 @@ type NodeHealth struct {
 	// Degraded lists the multipath devices that have lost some of their paths.
 	Degraded []string `json:",omitempty"`
 	// Replicas lists the DRBD resources that cmand manages for VMs, sorted by resource.
-	Replicas []Replica `json:",omitempty" since:"17"`
+	Replicas []Replica `json:",omitempty"`
 	// Wired lists the bridges and interfaces of VMs that have an uplink, with or without a carrier. It is sorted.
 	Wired []string `json:",omitempty"`
 	// Unwired lists the links that have lost their uplink port while this cmand ran, and thus not in a reboot.
