@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"testing"
 
 	"fangnetz/internal/model/alarm"
@@ -9,6 +10,13 @@ import (
 
 func TestFilesOfReleases(t *testing.T) {
 	stored.Decodes[outbox](t, "messages.json")
+	stored.EachWith(t, "messages.json", func(t *testing.T, dir string) {
+		o, err := readOutbox(filepath.Join(dir, "messages.json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored.Keeps(t, stored.Read(t, dir, "messages.json"), o)
+	})
 	// The file has the number of a severity, and the key of an alarm.
 	for number, want := range []alarm.Severity{alarm.Notice, alarm.Unknown, alarm.Warning, alarm.Critical} {
 		if int(want) != number {

@@ -23,6 +23,13 @@ func TestFilesOfReleases(t *testing.T) {
 			t.Errorf("the share of the CD image is %q, %v; want /iso", got, err)
 		}
 	})
+	stored.EachWith(t, "records/web/pivots", func(t *testing.T, dir string) {
+		s, err := Open(InStateDir(dir, atomicfile.Disk{}), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored.Keeps(t, stored.Read(t, dir, "records/web/pivots"), pivotsContent{format, s.pivots["web"].current})
+	})
 	stored.Each(t, func(t *testing.T, dir string) {
 		e, err := readRecord(InStateDir(dir, atomicfile.Disk{}), "web", Current)
 		if err != nil {

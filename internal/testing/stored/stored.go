@@ -1,5 +1,5 @@
 // Package stored lets tests read files that a release has written. testdata/RELEASE is laid out like cmand's state
-// directory, and also holds the files of its run directory.
+// directory, and also holds the files of its run directory and of /etc/drbd.d.
 //
 // The release's own types and encoders wrote the files, with a value in every field. The values are arbitrary, so the
 // files test the keys and types of a format, not its meaning. Never edit them: a field that is renamed keeps its key in

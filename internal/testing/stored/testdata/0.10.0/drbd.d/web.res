@@ -1,0 +1,26 @@
+# Written by ccs --addmirror, format 1. Keep it the same on both nodes.
+resource "web" {
+	device minor 0;
+	meta-disk internal;
+	net {
+		protocol C;
+		cram-hmac-alg sha256;
+		shared-secret "not-a-secret";
+	}
+	disk {
+		fencing resource-and-stonith;
+		on-io-error detach;
+		c-min-rate 10M; # by default, a busy guest slows a resynchronization to 250 KiB/s
+	}
+	handlers {
+		fence-peer /usr/lib/fangnetz/fence-peer;
+	}
+	on "node1" {
+		disk "/dev/vms/web";
+		address ipv4 192.0.2.1:7788;
+	}
+	on "node2" {
+		disk "/dev/vms/web";
+		address ipv4 192.0.2.2:7788;
+	}
+}
