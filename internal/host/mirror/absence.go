@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"os"
 	"time"
 
 	"fangnetz/internal/host/drbd"
@@ -16,17 +15,6 @@ func (k *Keeper) maxAbsence() time.Duration {
 	return max(30*time.Second, k.inventory.Config.Outage().Limit)
 }
 
-// presenceFile is empty. Its modification time tells the next cmand when this one last trusted all replicas.
-const presenceFile = drbd.MarkDir + "/.present"
-
-func lastPresence() time.Time {
-	info, err := os.Stat(presenceFile)
-	if err != nil {
-		return time.Time{}
-	}
-	return info.ModTime()
-}
-
 // devices reads DRBD's state, and applies facts.doubts to all resources.
 func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 	asked := time.Now()
@@ -38,12 +26,12 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()
 	began := time.Now()
-	devices, err := drbd.Read(ctx)
+	devices, err := k.System.Devices(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if k.readAt.IsZero() {
-		k.presentAt = lastPresence()
+		k.presentAt = k.System.TrustedAt()
 	}
 	wasAbsent, anyDoubt := time.Since(k.presentAt).Abs() > k.maxAbsence(), false
 	for _, r := range k.where(func(r *resource) bool { return wasAbsent || r.doubted }) {
@@ -52,7 +40,7 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 	}
 	if k.Cluster.View(ctx, 0, nil).Present {
 		if k.presentAt = began; !anyDoubt {
-			_ = os.WriteFile(presenceFile, nil, 0o644) // without it, the next cmand only trusts less
+			k.System.SetTrusted(true)
 		}
 	}
 	k.latest, k.readAt = devices, began
@@ -64,13 +52,13 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 func (k *Keeper) Leave(ctx context.Context, hostShutsDown bool) {
 	managed := k.where(isManaged)
 	if len(managed) > 0 {
-		os.Remove(presenceFile) // it may be missing
+		k.System.SetTrusted(false)
 	}
 	if !hostShutsDown {
 		return
 	}
 	// DRBD refuses while a guest on either node needs this disk.
-	if err := each(ctx, managed, func(ctx context.Context, r *resource) error { return r.admin(ctx, "down") }); err != nil {
+	if err := each(ctx, managed, func(ctx context.Context, r *resource) error { return k.admin(ctx, r, "down") }); err != nil {
 		k.Log.Warn("cannot take DRBD down before the shutdown", "err", err)
 	}
 }

@@ -91,8 +91,8 @@ func (k *Keeper) awaitDown(ctx context.Context, peer cluster.NodeID, f facts) {
 
 // fence fences a member if the resource still waits for it and the fencing is still due, and reports whether that has succeeded.
 func (k *Keeper) fence(ctx context.Context, r *resource, peer cluster.NodeID, due func(facts) bool) bool {
-	k.fencing.Lock()
-	defer k.fencing.Unlock()
+	k.fencing <- struct{}{}
+	defer func() { <-k.fencing }()
 	f, err := k.look(ctx, r)
 	if waits := f.Primary && f.Suspended && !f.Connected; err != nil || !waits || f.peer != Member || !due(f) {
 		return false

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -62,13 +60,14 @@ type View struct {
 type Keeper struct {
 	Self    cluster.NodeID
 	Cluster Cluster
+	System  System
 	// Guest reports whether this host runs a VM (I35), and the handover of its outgoing migration or "".
 	Guest func(vm string) (runs bool, handover cluster.Handover)
 	Log   *slog.Logger
 
 	loading sync.Mutex // orders the calls of load, and guards files
 	files   files
-	fencing sync.Mutex // lets several resources share one fencing
+	fencing chan struct{} // a lock that lets several resources share one fencing
 
 	reading   sync.Mutex // guards the next three fields
 	latest    []drbd.Device
@@ -122,9 +121,9 @@ func (k *Keeper) update(r *resource, change func()) {
 	}
 	switch changed := r.stored == nil || *r.stored != r.mark; {
 	case !r.managed && r.stored != nil:
-		os.Remove(filepath.Join(drbd.MarkDir, r.name)) // the handler also asks whether the resource is managed
+		_ = k.System.SetMark(r.name, nil) // the handler also asks whether the resource is managed
 		r.mark, r.stored = drbd.Mark{}, nil
-	case r.managed && changed && r.mark.Write(r.name) == nil: // the next round repeats a failed write
+	case r.managed && changed && k.System.SetMark(r.name, &r.mark) == nil: // the next round repeats a failed write
 		r.stored = new(r.mark)
 	}
 }
@@ -183,9 +182,8 @@ func (r *resource) locked(ctx context.Context, do func() error) error {
 	}
 }
 
-func (r *resource) admin(ctx context.Context, args ...string) error {
-	_, err := drbd.Admin(ctx, append(args, r.name)...)
-	return err
+func (k *Keeper) admin(ctx context.Context, r *resource, args ...string) error {
+	return k.System.Admin(ctx, append(args, r.name)...)
 }
 
 // each runs an operation on several resources at once.

@@ -2,8 +2,6 @@ package mirror
 
 import (
 	"context"
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,28 +24,20 @@ type files struct {
 }
 
 // refresh reads the configuration if it may have changed, and reports whether it did.
-func (f *files) refresh(ctx context.Context, force bool) bool {
-	stamp := ""
-	entries, _ := os.ReadDir(drbd.ConfigDir) // drbdadm reports what is missing
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil {
-			stamp += fmt.Sprintln(e.Name(), info.Size(), info.ModTime())
-		}
-	}
+func (f *files) refresh(ctx context.Context, system System, force bool) bool {
+	stamp := system.FilesStamp()
 	if current := stamp == f.stamp && time.Since(f.at) < rereadInterval; current && !force {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTime) // other callers get the same result
 	defer cancel()
 	f.stamp, f.at = stamp, time.Now()
-	resources, err := drbd.ReadConfig(ctx)
+	resources, err := system.Config(ctx)
 	if f.err = err; err == nil {
 		f.resources = resources
 	}
 	if f.err == nil && len(resources) > 0 {
-		if f.err = drbd.Load(ctx); f.err == nil {
-			f.settings, f.err = drbd.ReadSettings(ctx)
-		}
+		f.settings, f.err = system.Settings(ctx)
 	}
 	return true
 }
@@ -64,7 +54,7 @@ func (k *Keeper) load(ctx context.Context, force bool) error {
 		k.files = files{}
 	}
 	force = force || len(k.where(func(r *resource) bool { return r.managed && r.problem != "" })) > 0 // to notice the repair
-	fresh := in.Config.ManageDRBD && k.files.refresh(ctx, force)
+	fresh := in.Config.ManageDRBD && k.files.refresh(ctx, k.System, force)
 	k.register(in)
 	for vm, images := range in.Disks {
 		in.Disks[vm] = devicePaths(images)
@@ -79,21 +69,23 @@ func (k *Keeper) load(ctx context.Context, force bool) error {
 func (k *Keeper) register(in Inventory) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	var names []string
-	if k.inventory = in; k.resources == nil {
-		k.resources = map[string]*resource{}
-		names, _ = fs.Glob(os.DirFS(drbd.MarkDir), "[^.]*") // the pattern is valid
+	k.inventory = in
+	add := func(name string, stored *drbd.Mark) {
+		r := &resource{name: name, turn: make(chan struct{}, 1)}
+		if stored != nil {
+			r.stored, r.mark, r.managed = stored, *stored, true
+		}
+		k.resources[name] = r
+	}
+	if k.resources == nil {
+		k.resources, k.fencing = map[string]*resource{}, make(chan struct{}, 1)
+		for name, stored := range k.System.Marks() {
+			add(name, stored)
+		}
 	}
 	for _, r := range k.files.resources {
-		names = append(names, r.Name)
-	}
-	for _, name := range names {
-		if k.resources[name] == nil {
-			r := &resource{name: name, turn: make(chan struct{}, 1)}
-			if r.stored = drbd.ReadMark(name); r.stored != nil {
-				r.mark, r.managed = *r.stored, true
-			}
-			k.resources[name] = r
+		if k.resources[r.Name] == nil {
+			add(r.Name, nil)
 		}
 	}
 }

@@ -100,12 +100,12 @@ func (k *Keeper) yield(ctx context.Context, r *resource, f facts, op Op) (err er
 			return errors.New("it has writes that this copy lacks; see 'Split brain' in cluster-storage(5)")
 		case disconnect:
 			k.update(r, func() { r.managed, r.mark.Unsettled = true, true })
-			err = r.admin(ctx, "disconnect", "--force")
+			err = k.admin(ctx, r, "disconnect", "--force")
 		case demote:
 			err = k.demote(ctx, r)
 		case outdate:
 			k.Log.Warn("outdating a DRBD replica, because its peer continues alone", "resource", r.name)
-			err = drbd.Outdate(ctx, f.Current[0])
+			err = k.System.Outdate(ctx, f.Current[0])
 		}
 		if err == nil {
 			f, err = k.look(ctx, r)

@@ -118,14 +118,14 @@ func refusal(f facts) error {
 
 func (k *Keeper) makePrimary(ctx context.Context, r *resource) error {
 	k.update(r, func() { r.mark.Promoted, r.managed = true, true })
-	return r.admin(ctx, "primary")
+	return k.admin(ctx, r, "primary")
 }
 
 // demote fails if anything has the device open.
 func (k *Keeper) demote(ctx context.Context, r *resource) error {
-	err := r.admin(ctx, "secondary")
+	err := k.admin(ctx, r, "secondary")
 	for attempt := 1; err != nil && attempt < 3 && wait.Sleep(ctx, pause) == nil; attempt++ {
-		err = r.admin(ctx, "secondary") // udev reads a device after its writer has closed it
+		err = k.admin(ctx, r, "secondary") // udev reads a device after its writer has closed it
 	}
 	k.update(r, func() { r.mark.Promoted = r.mark.Promoted && err != nil })
 	return err
@@ -173,5 +173,5 @@ func (k *Keeper) open(ctx context.Context, r *resource) error {
 		return errors.New("it " + problem)
 	}
 	k.update(r, func() { r.managed, r.opened, r.mark.Unsettled, r.mark.Promoted = true, true, true, true })
-	return r.admin(ctx, "net-options", "--protocol=C", "--allow-two-primaries=yes")
+	return k.admin(ctx, r, "net-options", "--protocol=C", "--allow-two-primaries=yes")
 }

@@ -10,7 +10,6 @@ import (
 
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -129,12 +128,12 @@ func (k *Keeper) tend(ctx context.Context, r *resource, raise bool) {
 }
 
 func (k *Keeper) isWritten(r *resource) bool {
-	return slices.ContainsFunc(k.read(r).config.Self.Volumes, func(v drbd.Volume) bool { return blockdev.CheckUnwritten(v.Path()) != nil })
+	return slices.ContainsFunc(k.read(r).config.Self.Volumes, func(v drbd.Volume) bool { return k.System.IsWritten(v.Path()) })
 }
 
 // raise brings a resource up. Unlike drbdadm up, it also completes a failed attempt.
 func (k *Keeper) raise(ctx context.Context, r *resource) error {
-	err := r.admin(ctx, "adjust")
+	err := k.admin(ctx, r, "adjust")
 	k.update(r, func() {
 		if r.raised, r.raiseAt = err == nil, time.Now().Add(raiseInterval); r.config.TwoPrimaries {
 			r.opened, r.mark.Unsettled = true, true
@@ -148,9 +147,9 @@ func (k *Keeper) raise(ctx context.Context, r *resource) error {
 func (k *Keeper) settle(ctx context.Context, r *resource, f facts) (err error) {
 	switch {
 	case f.StandAlone:
-		err = r.admin(ctx, "connect", "--allow-two-primaries=no")
+		err = k.admin(ctx, r, "connect", "--allow-two-primaries=no")
 	case f.Up && k.read(r).opened:
-		err = r.admin(ctx, "net-options", "--protocol=C", "--allow-two-primaries=no")
+		err = k.admin(ctx, r, "net-options", "--protocol=C", "--allow-two-primaries=no")
 	}
 	k.update(r, func() { r.opened = r.opened && err != nil })
 	return err

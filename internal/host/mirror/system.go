@@ -1,0 +1,97 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/sys/blockdev"
+)
+
+// System is what a Keeper uses of its host. Tests replace Local with a model of DRBD.
+type System interface {
+	Devices(ctx context.Context) ([]drbd.Device, error)
+	Admin(ctx context.Context, args ...string) error
+	Outdate(ctx context.Context, device string) error
+	IsWritten(device string) bool
+	// FilesStamp changes with the files in drbd.ConfigDir.
+	FilesStamp() string
+	Config(ctx context.Context) ([]drbd.Resource, error)
+	// Settings loads the kernel module if necessary.
+	Settings(ctx context.Context) (map[string]drbd.Settings, error)
+	// Marks returns the stored marks, by resource. SetMark removes a mark if it is nil.
+	Marks() map[string]*drbd.Mark
+	SetMark(resource string, m *drbd.Mark) error
+	// TrustedAt returns when an earlier cmand of this boot last trusted all replicas, or the zero time.
+	TrustedAt() time.Time
+	SetTrusted(trusted bool)
+}
+
+// Local is the System of this host.
+type Local struct{}
+
+func (Local) Devices(ctx context.Context) ([]drbd.Device, error)  { return drbd.Read(ctx) }
+func (Local) Outdate(ctx context.Context, device string) error    { return drbd.Outdate(ctx, device) }
+func (Local) IsWritten(device string) bool                        { return blockdev.CheckUnwritten(device) != nil }
+func (Local) Config(ctx context.Context) ([]drbd.Resource, error) { return drbd.ReadConfig(ctx) }
+
+func (Local) Admin(ctx context.Context, args ...string) error {
+	_, err := drbd.Admin(ctx, args...)
+	return err
+}
+
+func (Local) FilesStamp() (stamp string) {
+	entries, _ := os.ReadDir(drbd.ConfigDir) // drbdadm reports what is missing
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			stamp += fmt.Sprintln(e.Name(), info.Size(), info.ModTime())
+		}
+	}
+	return stamp
+}
+
+func (Local) Settings(ctx context.Context) (map[string]drbd.Settings, error) {
+	if err := drbd.Load(ctx); err != nil {
+		return nil, err
+	}
+	return drbd.ReadSettings(ctx)
+}
+
+func (Local) Marks() map[string]*drbd.Mark {
+	marks := map[string]*drbd.Mark{}
+	names, _ := fs.Glob(os.DirFS(drbd.MarkDir), "[^.]*") // the pattern is valid
+	for _, name := range names {
+		marks[name] = drbd.ReadMark(name)
+	}
+	return marks
+}
+
+func (Local) SetMark(resource string, m *drbd.Mark) error {
+	if m == nil {
+		return os.Remove(filepath.Join(drbd.MarkDir, resource))
+	}
+	return m.Write(resource)
+}
+
+// presenceFile is empty. Its modification time is the result of System.TrustedAt.
+const presenceFile = drbd.MarkDir + "/.present"
+
+func (Local) TrustedAt() time.Time {
+	info, err := os.Stat(presenceFile)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+func (Local) SetTrusted(trusted bool) {
+	if trusted {
+		_ = os.WriteFile(presenceFile, nil, 0o644) // without it, the next cmand only trusts less
+	} else {
+		os.Remove(presenceFile) // it may be missing
+	}
+}

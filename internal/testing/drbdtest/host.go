@@ -1,0 +1,107 @@
+package drbdtest
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/model/cluster"
+)
+
+// Host is one of the two servers. Pair.mu guards it.
+type Host struct {
+	ID       cluster.NodeID
+	pair     *Pair
+	replicas []*replica
+	powerOff func()
+	memory
+}
+
+// memory is what a host loses in a power cut.
+type memory struct {
+	boot      context.Context // nil while the host is off
+	frozen    bool
+	process   *Process // the latest cmand
+	marks     map[string]*drbd.Mark
+	trustedAt time.Time
+}
+
+func (h *Host) named(resource string) *replica {
+	return h.replicas[slices.IndexFunc(h.replicas, func(r *replica) bool { return r.name == resource })]
+}
+
+func (h *Host) answers() bool { return h.boot != nil && !h.frozen }
+
+// On reports whether the host has power.
+func (h *Host) On() (on bool) {
+	h.pair.do(func() { on = h.boot != nil })
+	return on
+}
+
+// PowerOff cuts the host's power.
+func (h *Host) PowerOff() {
+	h.pair.do(func() {
+		if h.boot == nil {
+			return
+		}
+		h.pair.trace("node %d is off", h.ID)
+		h.powerOff()
+		h.memory = memory{}
+		for _, r := range h.replicas {
+			r.detach()
+		}
+	})
+}
+
+// Freeze makes the host stand still, or continue. Its DRBD notices nothing meanwhile.
+func (h *Host) Freeze(frozen bool) { h.pair.do(func() { h.frozen = frozen && h.boot != nil }) }
+
+func (h *Host) awaitThaw(boot context.Context) {
+	for frozen := true; boot.Err() == nil; time.Sleep(Tick) {
+		h.pair.do(func() { frozen = h.frozen })
+		if !frozen {
+			return
+		}
+	}
+}
+
+// Guest returns the state of the guest on a resource.
+func (h *Host) Guest(resource string) (g Guest) {
+	h.pair.do(func() { g = h.named(resource).guest })
+	return g
+}
+
+// SetGuest opens, pauses or closes the device of a resource. Only a Primary can be opened, and a guest whose writes are
+// suspended cannot exit.
+func (h *Host) SetGuest(resource string, g Guest) (err error) {
+	h.pair.do(func() {
+		switch r := h.named(resource); {
+		case g != NoGuest && !r.primary:
+			err = errors.New("wrong medium type")
+		case g == NoGuest && r.guest == Writing && r.suspended:
+			err = errors.New("QEMU waits for its disk")
+		case g != r.guest:
+			r.trace("the guest is %s", [...]string{"off", "paused", "writing"}[g])
+			r.guest = g
+		}
+	})
+	return err
+}
+
+// State returns what DRBD on this host shows of a resource.
+func (h *Host) State(resource string) (s drbd.State) {
+	h.pair.do(func() {
+		if r := h.named(resource); r.up {
+			s = drbd.StateOf([]drbd.Device{r.device()}, resource)
+		}
+	})
+	return s
+}
+
+// Reaches reports whether the connection of a resource really works.
+func (h *Host) Reaches(resource string) (reaches bool) {
+	h.pair.do(func() { reaches = h.named(resource).reaches() })
+	return reaches
+}

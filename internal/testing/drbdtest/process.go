@@ -1,0 +1,226 @@
+package drbdtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/host/mirror"
+)
+
+var (
+	errEnded       = errors.New("cmand has ended, or its host stands still")
+	errStateChange = errors.New("state change failed")
+	errFencePeer   = errors.New("the peer is not outdated")
+)
+
+// Process is one run of cmand. It implements mirror.System.
+type Process struct {
+	Keeper *mirror.Keeper
+	host   *Host
+	ctx    context.Context
+	// Kill ends the process, which then changes nothing on its host.
+	Kill func()
+}
+
+// Start boots the host if it is off, and makes the keeper that of its cmand. The context ends with the process.
+func (h *Host) Start(k *mirror.Keeper) (*Process, context.Context) {
+	c := &Process{Keeper: k, host: h}
+	k.Self, k.System = h.ID, c
+	h.pair.do(func() {
+		if h.boot == nil {
+			h.boot, h.powerOff = context.WithCancel(context.Background())
+			h.marks = map[string]*drbd.Mark{}
+		}
+		h.pair.trace("cmand starts on node %d", h.ID)
+		c.ctx, c.Kill = context.WithCancel(h.boot)
+		h.process = c
+	})
+	return c, c.ctx
+}
+
+func (c *Process) do(change func() error) (err error) {
+	c.host.pair.do(func() {
+		err = errEnded
+		if c.ctx.Err() == nil && !c.host.frozen {
+			err = change()
+		}
+	})
+	return err
+}
+
+// read is Process.do for a call that cannot fail.
+func (c *Process) read(look func()) { _ = c.do(func() error { look(); return nil }) }
+
+func (c *Process) at(device string) *replica {
+	return c.host.replicas[slices.IndexFunc(c.host.replicas, func(r *replica) bool { return r.path() == device })]
+}
+
+func (c *Process) Devices(context.Context) (all []drbd.Device, _ error) {
+	err := c.do(func() error {
+		for _, r := range c.host.replicas {
+			if r.up {
+				all = append(all, r.device())
+			}
+		}
+		return nil
+	})
+	return all, err
+}
+
+func (c *Process) Admin(_ context.Context, args ...string) error {
+	r := c.host.named(args[len(args)-1])
+	if args[0] == "primary" {
+		return c.promote(r)
+	}
+	return c.do(func() error {
+		r.trace("drbdadm %v", args[:len(args)-1])
+		return r.admin(args[0], slices.Contains(args, "--allow-two-primaries=yes"))
+	})
+}
+
+func (r *replica) admin(command string, allowsTwo bool) error {
+	switch command {
+	case "adjust":
+		r.up, r.standAlone, r.allowsTwo = true, false, false
+	case "secondary":
+		if r.guest != NoGuest {
+			return errStateChange
+		}
+		r.primary = false
+	case "net-options":
+		r.allowsTwo = allowsTwo
+	case "connect":
+		r.allowsTwo, r.standAlone = allowsTwo, false
+	case "disconnect":
+		if r.connected {
+			r.loseConnection()
+		}
+		r.standAlone = true
+	case "down":
+		return r.down()
+	default:
+		return fmt.Errorf("the model has no command %s", command)
+	}
+	return nil
+}
+
+// down tells a connected Primary that this replica is outdated, so that the Primary calls no handler.
+func (r *replica) down() error {
+	if r.guest != NoGuest {
+		return errStateChange
+	}
+	if r.reaches() && r.peer.primary {
+		r.peer.peerOutdated, r.peer.diverged = true, true
+		if r.disk == drbd.UpToDate {
+			r.disk = drbd.Outdated
+		}
+	}
+	if r.reaches() {
+		r.peer.loseConnection()
+	}
+	r.detach()
+	return nil
+}
+
+func (c *Process) promote(r *replica) error {
+	var boot context.Context
+	var connections int
+	attempt := func() error {
+		r.trace("drbdadm primary")
+		if r.connected && !r.reaches() && !r.primary { // the state change tests the connection
+			r.loseConnection()
+		}
+		unusable := !r.up || r.disk == drbd.Outdated || r.disk == drbd.Inconsistent
+		switch {
+		case r.primary:
+		case unusable, r.connected && r.peer.primary && !r.allowsTwo:
+			return errStateChange
+		case !r.connected && !r.peerOutdated:
+			boot, connections = c.host.boot, r.connections
+			return errFencePeer
+		}
+		r.primary, r.diverged = true, r.diverged || !r.connected && !r.suspended
+		return nil
+	}
+	err := c.do(attempt)
+	if err == errFencePeer && r.callHandler(boot, connections) {
+		return c.do(attempt)
+	}
+	return err
+}
+
+func (c *Process) Outdate(_ context.Context, device string) error {
+	return c.do(func() error {
+		r := c.at(device)
+		if r.primary {
+			return errStateChange
+		}
+		if !r.connected {
+			r.trace("is outdated")
+			r.disk = drbd.Outdated
+		}
+		return nil
+	})
+}
+
+func (c *Process) IsWritten(device string) (written bool) {
+	c.read(func() { written = c.at(device).guest != NoGuest })
+	return written
+}
+
+func (c *Process) FilesStamp() string { return "" }
+
+func (c *Process) Config(context.Context) (all []drbd.Resource, _ error) {
+	for minor, r := range c.host.replicas {
+		resource := drbd.Resource{Name: r.name, Self: drbd.Host{Volumes: []drbd.Volume{{Number: "0"}}}, Peers: []drbd.Host{{}}}
+		resource.Self.Volumes[0].Device.Minor = minor
+		all = append(all, resource)
+	}
+	return all, nil
+}
+
+func (c *Process) Settings(context.Context) (map[string]drbd.Settings, error) {
+	all := map[string]drbd.Settings{}
+	c.read(func() {
+		for _, r := range c.host.replicas {
+			if r.up {
+				all[r.name] = drbd.Settings{TwoPrimaries: r.allowsTwo}
+			}
+		}
+	})
+	return all, nil
+}
+
+func (c *Process) Marks() (marks map[string]*drbd.Mark) {
+	c.read(func() { marks = maps.Clone(c.host.marks) })
+	return marks
+}
+
+func (c *Process) SetMark(resource string, m *drbd.Mark) error {
+	return c.do(func() error {
+		delete(c.host.marks, resource)
+		if m != nil {
+			c.host.marks[resource] = new(*m)
+		}
+		return nil
+	})
+}
+
+func (c *Process) TrustedAt() (at time.Time) {
+	c.read(func() { at = c.host.trustedAt })
+	return at
+}
+
+func (c *Process) SetTrusted(trusted bool) {
+	c.read(func() {
+		c.host.trustedAt = time.Time{}
+		if trusted {
+			c.host.trustedAt = time.Now()
+		}
+	})
+}
