@@ -129,6 +129,7 @@ func (n *node) start() {
 		return n.Guest(guest) != drbdtest.NoGuest, h
 	}})
 	n.cmand, n.downAt, n.replicas = c, time.Time{}, nil
+	c.Listen()
 	go c.Keeper.Run(c.ctx)
 }
 

@@ -34,6 +34,8 @@ type Cluster struct {
 	runs  sync.WaitGroup // the daemons, including those that were powered off and are still ending
 	// Adjust changes what a daemon works with before it starts; nil: nothing.
 	Adjust func(id cluster.NodeID, o *daemon.Options)
+	// created is called between daemon.New and Daemon.Run. It may be nil.
+	created func(o daemon.Options)
 }
 
 // Node is one running daemon.
@@ -47,6 +49,15 @@ type Node struct {
 
 // Ended is closed once Run has returned; Err is its error.
 func (n *Node) Ended() <-chan struct{} { return n.ended }
+
+func (n *Node) hasEnded() bool {
+	select {
+	case <-n.ended:
+		return true
+	default:
+		return false
+	}
+}
 
 // New returns a cluster where votes nodes make a quorum.
 func New(t testing.TB, votes int) *Cluster {
@@ -102,6 +113,9 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 			c.t.Fatal(err)
 		}
 		n.Daemon = daemon.New(o, string(text))
+		if c.created != nil {
+			c.created(o)
+		}
 		c.put(id, n)
 		c.runs.Go(func() {
 			n.Err = n.Run(ctx)

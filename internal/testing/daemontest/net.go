@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 
@@ -24,6 +25,9 @@ type Net struct {
 	part  map[cluster.NodeID]int // nodes of one number reach each other
 	votes int                    // needed for quorum
 
+	// device reports whether a ring with too few votes has quorum nevertheless. It may be nil.
+	device func(online cluster.NodeIDs) bool
+
 	before func(from cluster.NodeID, data []byte) // see BeforeSend
 }
 
@@ -34,12 +38,14 @@ func NewNet(votes int) *Net {
 
 // Channel is one node's end of a Net.
 type Channel struct {
-	net    *Net
-	local  cluster.NodeID
-	out    chan cluster.Delivery // more than a daemon ever leaves waiting
-	seen   cluster.NodeIDs
-	online cluster.NodeIDs
-	err    error
+	net     *Net
+	local   cluster.NodeID
+	out     chan cluster.Delivery // more than a daemon ever leaves waiting
+	seen    cluster.NodeIDs
+	online  cluster.NodeIDs
+	ring    cluster.RingID
+	quorate bool
+	err     error
 
 	hung   bool
 	held   []cluster.Delivery // while hung
@@ -86,8 +92,8 @@ func (n *Net) Part(part map[cluster.NodeID]int) {
 // view tells every node which nodes it can reach now.
 func (n *Net) view(why map[cluster.NodeID]cluster.Reason) {
 	n.seq += 4
-	for id, c := range n.nodes {
-		v := &cluster.View{}
+	for _, id := range slices.Sorted(maps.Keys(n.nodes)) {
+		c, v := n.nodes[id], &cluster.View{}
 		for other := range n.nodes {
 			if n.part[other] == n.part[id] {
 				v.Members = v.Members.With(other)
@@ -99,8 +105,7 @@ func (n *Net) view(why map[cluster.NodeID]cluster.Reason) {
 				v.Online = v.Online.With(other)
 			}
 		}
-		v.Ring = cluster.RingID{Node: v.Members[0], Seq: n.seq}
-		v.Quorate = len(v.Online) >= n.votes
+		v.Quorate = n.device != nil && n.device(v.Online) || len(v.Online) >= n.votes
 		for _, gone := range c.seen {
 			if !v.Members.Has(gone) {
 				v.Left = append(v.Left, cluster.Departure{Node: gone, Reason: cmp.Or(why[gone], cluster.NodeDown)})
@@ -111,11 +116,27 @@ func (n *Net) view(why map[cluster.NodeID]cluster.Reason) {
 				v.Joined = v.Joined.With(id)
 			}
 		}
-		if !slices.Equal(c.seen, v.Members) || !slices.Equal(c.online, v.Online) {
-			c.seen, c.online = v.Members, v.Online
+		changed := !slices.Equal(c.seen, v.Members) || !slices.Equal(c.online, v.Online)
+		if changed {
+			c.ring = cluster.RingID{Node: v.Members[0], Seq: n.seq}
+		}
+		if changed || c.quorate != v.Quorate {
+			c.seen, c.online, c.quorate, v.Ring = v.Members, v.Online, v.Quorate, c.ring
 			c.push(cluster.Delivery{View: v})
 		}
 	}
+}
+
+// quorate returns the nodes that have quorum.
+func (n *Net) quorate() (quorate cluster.NodeIDs) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for id, c := range n.nodes {
+		if c.quorate {
+			quorate = quorate.With(id)
+		}
+	}
+	return quorate
 }
 
 // Hang stops a node's channel, or resumes it: while it hangs nothing is
@@ -124,6 +145,9 @@ func (n *Net) Hang(id cluster.NodeID, hang bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	c := n.nodes[id]
+	if c == nil {
+		return
+	}
 	if c.hung = hang; hang {
 		return
 	}

@@ -12,6 +12,9 @@ import (
 	"fangnetz/internal/host/mirror"
 )
 
+// commandTime is the duration of drbdadm.
+const commandTime = 50 * time.Millisecond
+
 var (
 	errEnded       = errors.New("cmand has ended, or its host stands still")
 	errStateChange = errors.New("state change failed")
@@ -27,7 +30,7 @@ type Process struct {
 	Kill func()
 }
 
-// Start boots the host if it is off, and makes the keeper that of its cmand. The context ends with the process.
+// Start boots the host if it is off, and begins a process for the keeper. The context ends with the process.
 func (h *Host) Start(k *mirror.Keeper) (*Process, context.Context) {
 	c := &Process{Keeper: k, host: h}
 	k.Self, k.System = h.ID, c
@@ -38,10 +41,12 @@ func (h *Host) Start(k *mirror.Keeper) (*Process, context.Context) {
 		}
 		h.pair.trace("cmand starts on node %d", h.ID)
 		c.ctx, c.Kill = context.WithCancel(h.boot)
-		h.process = c
 	})
 	return c, c.ctx
 }
+
+// Listen lets DRBD's handler reach the Keeper.
+func (c *Process) Listen() { c.host.pair.do(func() { c.host.process = c }) }
 
 func (c *Process) do(change func() error) (err error) {
 	c.host.pair.do(func() {
@@ -73,6 +78,7 @@ func (c *Process) Devices(context.Context) (all []drbd.Device, _ error) {
 }
 
 func (c *Process) Admin(_ context.Context, args ...string) error {
+	time.Sleep(commandTime)
 	r := c.host.named(args[len(args)-1])
 	if args[0] == "primary" {
 		return c.promote(r)
