@@ -70,10 +70,7 @@ func fencePeer(ctx context.Context, client *wire.Client) error {
 		err = client.FenceForDLM(waiting, wire.DLMFenceRequest{Peer: peer.ID})
 		expired := waiting.Err() != nil
 		cancel()
-		timeout := mirror.LinkTimeout
-		if status.Local > peer.ID && primary {
-			timeout *= 3
-		}
+		timeout := mirror.Patience(status.Local < peer.ID || !primary)
 		stays := status.Quorate && peer.Online && len(status.Fencing) == 0
 		switch {
 		case err == nil:

@@ -198,7 +198,7 @@ type Options struct {
 	WatchdogKills func() []watchdog.Kill
 	// Inquirer asks about an absent node before its startup fencing. It may be nil.
 	Inquirer Inquirer
-	Blocks   func(ctx context.Context, node string) bool // see Executor.Blocks
+	Blocks   func(ctx context.Context, node string, exceptManaged bool) bool // see Executor.Blocks
 	// Examine runs the checks of cmand doctor on this host, in a separate process. If it is nil, the request
 	// is refused.
 	Examine func(ctx context.Context) (cluster.Examination, error)

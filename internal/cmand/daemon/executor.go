@@ -24,8 +24,8 @@ type Executor struct {
 	Fencer   Fencer
 	Network  Network  // nil in a single-node cluster
 	Inquirer Inquirer // if nil, nothing is found out about absent nodes
-	// Blocks reports whether this host's writes to DRBD may be waiting for a node. It may be nil.
-	Blocks       func(ctx context.Context, node string) bool
+	// Blocks is drbd.Blocks. It may be nil.
+	Blocks       func(ctx context.Context, node string, exceptManaged bool) bool
 	EpochStore   EpochStore
 	Witness      Witness // if nil, fence_watchdog always needs its full time
 	Hypervisor   Hypervisor

@@ -40,7 +40,7 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		asking, cancel := context.WithTimeout(ctx, askTime)
 		defer cancel()
 		ev.Finding = x.Inquirer.Ask(asking, c, a.About)
-	case x.Blocks != nil && x.Blocks(ctx, c.NodeName(a.About)):
+	case x.Blocks != nil && x.Blocks(ctx, c.NodeName(a.About), a.ListsStale):
 		// DRBD takes seconds to notice the loss, and would then wait for the whole fencing.
 		ev.Finding = rgmanager.FindingBlocks
 	case pulseOf(ctx, x.Witness).Beats: // only an "off" could add anything

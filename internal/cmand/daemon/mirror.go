@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/model/cluster"
@@ -54,7 +57,8 @@ func (l *mirrorLink) View(ctx context.Context, peer cluster.NodeID, vms []string
 		if m == nil {
 			return
 		}
-		v = mirror.View{Present: m.Quorate && !m.Released(d.self)}
+		v = mirror.View{Present: m.Quorate && !m.Released(d.self), Overridden: m.Overridden, Stale: maps.Clone(m.StaleReplicas),
+			ListsStale: m.ListsStale(), MayListPeer: peer != 0 && m.MayListStale(peer)}
 		switch {
 		case !v.Present || peer == 0:
 		case m.KnownDown(peer):
@@ -78,6 +82,22 @@ func (l *mirrorLink) Ask(ctx context.Context, peer cluster.NodeID, r mirror.Requ
 		return mirror.Reply{}, errors.New("cannot ask the other node: " + a.Problem)
 	}
 	return *a.Mirror, nil
+}
+
+func (l *mirrorLink) ListStale(ctx context.Context, peer cluster.NodeID, resource string) error {
+	r, err := l.d.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.ReplicaStale{ID: id, From: l.d.self, Peer: peer, Resource: resource}
+	})
+	if err == nil && r.Result != cluster.Success { // a warning means that the entry may not be durable
+		return errors.New(cmp.Or(r.Problem, r.Result.String()))
+	}
+	return err
+}
+
+func (l *mirrorLink) Unlist(ctx context.Context, resource string, entry cluster.StaleReplica) {
+	l.d.runOnLoop(ctx, func() []local.Effect {
+		return l.d.core.Multicast(time.Now(), rgmanager.ReplicaHealed{Resource: resource, Entry: entry})
+	})
 }
 
 func (l *mirrorLink) AwaitDown(ctx context.Context, peer cluster.NodeID) error {

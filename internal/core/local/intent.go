@@ -79,7 +79,8 @@ type heldReply struct {
 
 // changesIntent reports whether a request must be on disk before it is acknowledged.
 func changesIntent(ev rgmanager.Event) bool {
-	if _, ok := ev.(rgmanager.RebootRequest); ok {
+	switch ev.(type) {
+	case rgmanager.RebootRequest, rgmanager.ReplicaStale:
 		return true
 	}
 	r, _ := ev.(rgmanager.Request)

@@ -451,7 +451,7 @@ var eventTypes = []Event{
 	HealthChanged{}, FenceChecked{}, Audited{}, Impaired{}, DeviceChanged{}, StoreFailed{}, OutageAccepted{}, PoweredOn{}, RunsUnwatched{},
 	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
 	BusyChanged{}, HoldChanged{}, DiskMoved{}, ManualStart{}, Noted{}, GuestReady{}, AgentChanged{}, LoadSampled{}, DevicesReplaced{},
-	Unsaved{},
+	Unsaved{}, ReplicaStale{}, ReplicaHealed{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

@@ -20,7 +20,8 @@ func (m *Manager) asker(id cluster.NodeID) cluster.NodeID {
 }
 
 func (m *Manager) askOutside(id cluster.NodeID) {
-	m.do(Inquire{Op: m.node(id).Victim.Inquiry, On: m.asker(id), About: id, Power: true, Device: true, Outside: true, Miswired: m.miswiredMethods(id)})
+	m.do(Inquire{Op: m.node(id).Victim.Inquiry, On: m.asker(id), About: id, Power: true, Device: true, Outside: true,
+		ListsStale: m.MayListStale(id), Miswired: m.miswiredMethods(id)})
 }
 
 // watchPower begins to ask a victim's fence devices while fence_watchdog waits.

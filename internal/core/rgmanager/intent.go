@@ -26,6 +26,8 @@ type Intent struct {
 	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
 	// OutageLimits survives a cold start for the same reason.
 	OutageLimits map[cluster.NodeID]int64 `json:",omitempty"`
+	// StaleReplicas survives a cold start too. Its keys are DRBD resources.
+	StaleReplicas map[string]cluster.StaleReplica `json:",omitempty" since:"18"`
 	// Rolling is the latest rolling reboot. A cold start stops it.
 	Rolling *rollingReboot `json:",omitempty"`
 }
@@ -85,6 +87,7 @@ func (m *Manager) Intent() Intent {
 	i := Intent{Revision: m.RevisionToStore(), Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
 	i.Unwatched, i.Watchdogs = maps.Clone(m.Unwatched), maps.Clone(m.Watchdogs)
 	i.Rolling, i.OutageLimits = m.Rolling.clone(), maps.Clone(m.OutageLimits)
+	i.StaleReplicas = maps.Clone(m.StaleReplicas)
 	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
 	for _, s := range m.order {
 		if of := s.intent(); of != (serviceIntent{}) && !s.removed {
@@ -123,6 +126,9 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
 	m.restoreUnwatched(i.Unwatched)
 	m.Watchdogs, m.OutageLimits = maps.Clone(i.Watchdogs), maps.Clone(i.OutageLimits)
+	if m.protocol >= featureStaleReplicas {
+		m.StaleReplicas = maps.Clone(i.StaleReplicas)
+	}
 	m.restoreRolling(i.Rolling, coldStart)
 	for id, n := range m.Nodes {
 		n.Drained = i.Drained.Has(id)

@@ -275,6 +275,10 @@ func (m *Manager) apply(ev Event) {
 		m.intentStored(ev)
 	case StoreFailed:
 		m.Tracker.StoreFailed(m.epochView(), ev.Node)
+	case ReplicaStale:
+		m.replicaStale(ev)
+	case ReplicaHealed:
+		m.replicaHealed(ev)
 	case DiskEpoch:
 		m.diskEpochRead(ev)
 	case OutageAccepted:

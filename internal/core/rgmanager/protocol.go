@@ -8,6 +8,11 @@ const (
 	NewestProtocol = 18 // release 0.11.0
 )
 
+// The features of protocol 18.
+const (
+	featureStaleReplicas = 18 // with a witness, the intent lists the DRBD replicas of a lost node as stale
+)
+
 // speak switches to the protocol version of a view. 0 keeps the current version.
 func (m *Manager) speak(protocol int) {
 	if protocol > m.protocol {
@@ -15,5 +20,16 @@ func (m *Manager) speak(protocol int) {
 	}
 	if protocol != 0 {
 		m.protocol = protocol
+	}
+	if m.protocol < NewestProtocol {
+		m.dropProtocol18()
+	}
+}
+
+// dropProtocol18 clears the state that protocol 17 cannot represent.
+func (m *Manager) dropProtocol18() {
+	m.StaleReplicas, m.Overridden = nil, false
+	for _, n := range m.allNodes {
+		n.HeedsStale = false
 	}
 }

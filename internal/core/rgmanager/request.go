@@ -20,6 +20,8 @@ func RequestID(ev Event) string {
 		return ev.ID
 	case ManualStart:
 		return ev.ID
+	case ReplicaStale:
+		return ev.ID
 	case Noted:
 		return ev.ID
 	case DevicesReplaced:

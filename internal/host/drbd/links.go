@@ -20,8 +20,8 @@ const (
 )
 
 // Blocks reports whether this node's writes may be waiting for a peer. DRBD itself needs about ten seconds to notice a
-// dead link, so the replication addresses of that peer are pinged.
-func Blocks(ctx context.Context, node string) bool {
+// dead link, so the replication addresses of that peer are pinged. `exceptManaged` leaves out the resources that cmand manages.
+func Blocks(ctx context.Context, node string, exceptManaged bool) bool {
 	if !Loaded("") { // drbdsetup would load the module
 		return false
 	}
@@ -29,7 +29,8 @@ func Blocks(ctx context.Context, node string) bool {
 	defer cancel()
 	devices, _ := Read(ctx) // the fence-peer handler reports the loss otherwise
 	writesTo := func(d Device) bool { return d.IsPrimary() && slices.ContainsFunc(d.PeersNamed(node), Peer.Connected) }
-	if devices = slices.DeleteFunc(devices, func(d Device) bool { return !writesTo(d) }); len(devices) == 0 {
+	devices = slices.DeleteFunc(devices, func(d Device) bool { return !writesTo(d) || exceptManaged && d.Mark != nil })
+	if len(devices) == 0 {
 		return false
 	}
 	settings, _ := drbdsetup(ctx, "show", "all") // they contain secrets

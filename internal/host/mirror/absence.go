@@ -15,6 +15,12 @@ func (k *Keeper) maxAbsence() time.Duration {
 	return max(30*time.Second, k.inventory.Config.Outage().Limit)
 }
 
+// Trust says when a cmand last had quorum and trusted all replicas. It is zero if the next cmand must doubt them.
+type Trust struct {
+	At       time.Time
+	Listable bool // the peer may have listed a replica of this node since then
+}
+
 // devices reads DRBD's state, and applies facts.doubts to all resources.
 func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 	asked := time.Now()
@@ -31,20 +37,38 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 		return nil, err
 	}
 	if k.readAt.IsZero() {
-		k.presentAt = k.System.TrustedAt()
+		k.present = k.System.Trust()
 	}
-	wasAbsent, anyDoubt := time.Since(k.presentAt).Abs() > k.maxAbsence(), false
-	for _, r := range k.where(func(r *resource) bool { return wasAbsent || r.doubted }) {
-		doubted := k.factsOf(ctx, r, devices).doubts(wasAbsent)
+	v := k.Cluster.View(ctx, 0, nil)
+	missed, anyDoubt := k.absence(v), false
+	for _, r := range k.where(func(r *resource) bool { return missed != missedNothing || r.doubted || v.Stale[r.name].Node == k.Self }) {
+		doubted := k.factsOf(ctx, r, devices).doubts(missed)
 		k.update(r, func() { r.doubted, anyDoubt = doubted, anyDoubt || doubted && r.managed })
 	}
-	if k.Cluster.View(ctx, 0, nil).Present {
-		if k.presentAt = began; !anyDoubt {
-			k.System.SetTrusted(true)
-		}
+	if v.Present {
+		k.present = Trust{At: began, Listable: v.ListsStale}
+	}
+	if anyDoubt {
+		k.System.SetTrust(Trust{})
+	} else if v.Present {
+		k.System.SetTrust(k.present)
 	}
 	k.latest, k.readAt = devices, began
 	return devices, nil
+}
+
+// absence returns what this node may have missed. The caller holds Keeper.reading.
+func (k *Keeper) absence(v View) absence {
+	if v.Present && k.present.Listable && !v.ListsStale { // a peer of release 0.10 has dropped its entries
+		k.downgradedAt = time.Now()
+	}
+	switch {
+	case v.Overridden, time.Since(k.downgradedAt) < connectTime: // DRBD here may not have noticed the loss yet
+		return missedEntries
+	case time.Since(k.present.At).Abs() > k.maxAbsence():
+		return missedFencing
+	}
+	return missedNothing
 }
 
 // Leave is called after this node has left the cluster. At a shutdown of the host it takes the resources down, so that
@@ -52,7 +76,7 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 func (k *Keeper) Leave(ctx context.Context, hostShutsDown bool) {
 	managed := k.where(isManaged)
 	if len(managed) > 0 {
-		k.System.SetTrusted(false)
+		k.System.SetTrust(Trust{})
 	}
 	if !hostShutsDown {
 		return

@@ -50,7 +50,10 @@ type facts struct {
 	drbd.State
 	drbd.Mark
 	peer Presence
-	// doubted is set if the cluster may have counted this node as down since the connection ended.
+	// present and mayListPeer are those of the View, and entry is the resource's entry in View.Stale.
+	present, mayListPeer bool
+	entry                cluster.StaleReplica
+	// doubted is set if the peer may have written alone since the connection ended.
 	doubted bool
 	used    bool  // a QEMU, a start or a disk move on this node needs the resource
 	claim   Claim // of that use
@@ -74,6 +77,7 @@ const (
 	outdate      step = "outdate"
 	outdatePeer  step = "outdate the peer"
 	overrulePeer step = "overrule the peer"
+	listPeer     step = "list the peer as stale"
 	peerIsDown   step = "continue without the peer"
 	settle       step = "settle the connection"
 )
@@ -94,6 +98,8 @@ func (f facts) link() cluster.MirrorState {
 	switch {
 	case !f.Up:
 		return cluster.MirrorDown
+	case f.InSync() && f.entry.Node != 0 && f.peer == Member: // a failover needs the removal of the entry
+		return cluster.MirrorSyncing
 	case f.InSync():
 		return cluster.MirrorInSync
 	case f.Syncing:
@@ -122,10 +128,30 @@ func (w diskWatch) next(s drbd.State, now time.Time) (_ diskWatch, hung bool) {
 	return w, now.Sub(w.since) >= hangTime
 }
 
+// absence is what a node may have missed of its peer.
+type absence int
+
+const (
+	missedNothing absence = iota
+	// missedFencing means that the cluster may have counted this node as down. That leaves no guest running here.
+	missedFencing
+	// missedEntries means that View.Stale can lack entries. The peer makes none for a guest that it does not own.
+	missedEntries
+)
+
 // doubts returns the next value of facts.doubted. DRBD keeps calling a replica UpToDate while the peer continues
-// without it, if this node has left the cluster, or was fenced without a reset. Neither leaves a guest running.
-func (f facts) doubts(wasAbsent bool) bool {
-	return f.Unconfirmed() && (f.doubted || wasAbsent && !(f.Primary && f.used))
+// without it, unless this node has outdated it.
+func (f facts) doubts(a absence) bool {
+	hasGuest := f.Primary && f.used
+	mayBeTarget := f.Unsettled && f.claim != OwnsGuest // of a migration
+	missed := a != missedNothing && !hasGuest || a == missedEntries && mayBeTarget
+	return f.Unconfirmed() && (f.doubted || missed)
+}
+
+// ownsGuest reports whether the peer has no guest that could continue on its replica.
+func (f facts) ownsGuest() bool {
+	startsOrStops := f.owner && f.used && !f.Unsettled
+	return f.Primary && (f.claim == OwnsGuest || startsOrStops)
 }
 
 // beforeStart returns the step that must precede the promotion for a start, or `promote` if there is none.
@@ -157,26 +183,33 @@ func (f facts) afterLoss() step {
 		return peerIsDown
 	case f.data() == cluster.ReplicaCurrent && f.peer == Member:
 		return outdatePeer
+	case f.data() == cluster.ReplicaCurrent && f.mayListPeer && f.ownsGuest():
+		return listPeer
 	case f.Primary:
 		return await
 	}
 	return refuse
 }
 
-// LinkTimeout is how long a Primary waits for a member before it fences that member. Of two equal Primaries, the one
-// with the higher node ID waits three times as long, so that they do not fence each other.
+// LinkTimeout is how long a Primary waits for a member before it fences that member.
 const LinkTimeout = 30 * time.Second
+
+// Patience returns how long a node waits for a member that has not outdated its replica. Of two Primaries, the one that
+// does not go first waits three times as long, so that they do not fence each other.
+func Patience(goesFirst bool) time.Duration {
+	if goesFirst {
+		return LinkTimeout
+	}
+	return 3 * LinkTimeout
+}
 
 // mayFence reports whether a Primary fences a member that has not outdated its replica. `refusal` is nil if the
 // member has not answered.
 func mayFence(own Claim, refusal *Reply, lowerID bool, waited time.Duration) bool {
-	switch {
-	case refusal != nil && refusal.Claim != own:
-		return own > refusal.Claim && waited >= LinkTimeout
-	case lowerID:
-		return waited >= LinkTimeout
+	if refusal != nil && refusal.Claim != own {
+		return own > refusal.Claim && waited >= Patience(true)
 	}
-	return waited >= 3*LinkTimeout
+	return waited >= Patience(lowerID)
 }
 
 // toYield returns the next step of a node whose peer wants to continue alone.

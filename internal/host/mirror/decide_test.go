@@ -93,6 +93,21 @@ func TestAfterLoss(t *testing.T) {
 	})
 }
 
+func TestAfterLossWithAWitness(t *testing.T) {
+	checkTable(t, func(f facts) step { f.mayListPeer = true; return f.afterLoss() }, map[string]step{
+		"Primary/Unknown UpToDate/DUnknown suspended guest lost":                listPeer,
+		"Primary/Unknown UpToDate/DUnknown suspended guest lost unsettled":      listPeer, // the source of a migration
+		"Primary/Unknown UpToDate/DUnknown suspended used owner lost":           listPeer, // it is stopping
+		"Primary/Unknown UpToDate/DUnknown suspended used owner lost unsettled": await,    // it has handed the guest over
+		"Primary/Unknown UpToDate/DUnknown suspended used lost unsettled":       await,    // the target of a migration
+		"Primary/Unknown UpToDate/DUnknown suspended lost":                      await,
+		"Primary/Unknown UpToDate/DUnknown suspended guest lost doubted":        await,
+		"Primary/Unknown Diskless/DUnknown suspended guest lost":                await,
+		"Primary/Unknown UpToDate/DUnknown suspended guest fenced":              peerIsDown,
+		"Secondary/Unknown UpToDate/DUnknown used owner lost":                   refuse,
+	})
+}
+
 func TestToYield(t *testing.T) {
 	all := func(f facts) [3]step { return [3]step{f.toYield(Outdate), f.toYield(Confirm), f.toYield(Overrule)} }
 	checkTable(t, all, map[string][3]step{
@@ -126,15 +141,21 @@ func TestUpkeep(t *testing.T) {
 }
 
 func TestDoubts(t *testing.T) {
-	presentAndAbsent := func(f facts) [2]bool { return [2]bool{f.doubts(false), f.doubts(true)} }
-	checkTable(t, presentAndAbsent, map[string][2]bool{
-		"Secondary/Unknown UpToDate/DUnknown":               {false, true},
-		"Secondary/Unknown UpToDate/DUnknown used":          {false, true},
-		"Secondary/Unknown UpToDate/DUnknown doubted":       {true, true},
-		"Primary/Unknown UpToDate/DUnknown suspended":       {false, true},
-		"Primary/Unknown UpToDate/DUnknown suspended guest": {false, false},
-		"Primary/Unknown UpToDate/Outdated doubted":         {false, false},
-		"Secondary/Primary UpToDate/UpToDate doubted":       {false, false},
+	all := func(f facts) [3]bool {
+		return [3]bool{f.doubts(missedNothing), f.doubts(missedFencing), f.doubts(missedEntries)}
+	}
+	checkTable(t, all, map[string][3]bool{
+		"Secondary/Unknown UpToDate/DUnknown":                         {false, true, true},
+		"Secondary/Unknown UpToDate/DUnknown used":                    {false, true, true},
+		"Secondary/Unknown UpToDate/DUnknown doubted":                 {true, true, true},
+		"Primary/Unknown UpToDate/DUnknown suspended":                 {false, true, true},
+		"Primary/Unknown UpToDate/DUnknown suspended guest":           {false, false, false},
+		"Primary/Unknown UpToDate/DUnknown suspended used":            {false, false, false},
+		"Primary/Unknown UpToDate/DUnknown suspended guest unsettled": {false, false, false},
+		"Primary/Unknown UpToDate/DUnknown suspended used unsettled":  {false, false, true},
+		"Primary/Unknown UpToDate/DUnknown suspended used doubted":    {true, true, true},
+		"Primary/Unknown UpToDate/Outdated doubted":                   {false, false, false},
+		"Secondary/Primary UpToDate/UpToDate doubted":                 {false, false, false},
 	})
 }
 

@@ -44,6 +44,12 @@ func (k *Keeper) FencePeer(ctx context.Context, name string) (Verdict, error) {
 		case demote:
 			isOpen = k.demoteUnused(ctx, r) != nil
 			continue
+		case listPeer:
+			if k.listPeer(ctx, r, f) {
+				return PeerOutdated, nil
+			}
+			since, refusal = time.Now(), nil
+			continue
 		case await:
 			since, refusal = time.Now(), nil
 			k.awaitDown(ctx, peer, f)
@@ -78,6 +84,24 @@ func (k *Keeper) demoteUnused(ctx context.Context, r *resource) error {
 		}
 		return k.demote(ctx, r)
 	})
+}
+
+// listPeer reports whether the peer's replica is durably listed as stale. Otherwise it waits a moment. A node without
+// quorum does not hasten the fencing, because its next attempt can make that unnecessary.
+func (k *Keeper) listPeer(ctx context.Context, r *resource, f facts) bool {
+	if !f.present {
+		_ = wait.Sleep(ctx, pause) // the next look fails if ctx has ended
+		return false
+	}
+	peer := k.read(r).peer
+	err := k.Cluster.ListStale(ctx, peer, r.name)
+	if err != nil {
+		k.Log.Warn("cannot record that the lost node's DRBD replica is stale", "resource", r.name, "err", err)
+		k.awaitDown(ctx, peer, f)
+		return false
+	}
+	k.Log.Warn("the lost node's DRBD replica is recorded as stale; continuing with one copy", "resource", r.name)
+	return true
 }
 
 // awaitDown waits a moment. Only a node whose data could replace the peer's hastens the fencing.

@@ -1,6 +1,6 @@
 // Package mirror implements <rm drbd="manage">: the Primary of a DRBD resource follows its VM, and a Primary that loses
-// its peer continues only after the peer is outdated or fenced (I37). The package never forces a promotion, and never
-// discards data.
+// its peer continues only after the peer is outdated, fenced, or durably listed as stale (I37). The package never forces
+// a promotion, and never discards data.
 package mirror
 
 import (
@@ -34,6 +34,10 @@ type Cluster interface {
 	View(ctx context.Context, peer cluster.NodeID, vms []string) View
 	// Ask has a member call Keeper.Answer. The error means that it has not answered.
 	Ask(ctx context.Context, peer cluster.NodeID, r Request) (Reply, error)
+	// ListStale lists the replica of a lost node in View.Stale. It returns nil once no later quorum can lack that entry.
+	ListStale(ctx context.Context, peer cluster.NodeID, resource string) error
+	// Unlist asks for the removal of an entry, and does not wait.
+	Unlist(ctx context.Context, resource string, entry cluster.StaleReplica)
 	// AwaitDown ends the grace time of a lost node, and waits until that node is Down.
 	AwaitDown(ctx context.Context, peer cluster.NodeID) error
 	// Fence switches a member off.
@@ -54,6 +58,11 @@ type View struct {
 	Peer         Presence
 	PeerReplicas []cluster.Replica
 	Owner, Busy  bool // see facts
+
+	Stale       map[string]cluster.StaleReplica // by resource
+	ListsStale  bool                            // the cluster has a witness, and all members know Stale
+	MayListPeer bool                            // the absent peer would heed an entry
+	Overridden  bool                            // cman_tool expected has formed the quorum, so Stale can lack entries
 }
 
 // Keeper manages the DRBD resources of one node. Its methods are safe for concurrent use.
@@ -69,10 +78,11 @@ type Keeper struct {
 	files   files
 	fencing chan struct{} // a lock that lets several resources share one fencing
 
-	reading   sync.Mutex // guards the next three fields
-	latest    []drbd.Device
-	readAt    time.Time
-	presentAt time.Time // when View.Present was last seen
+	reading      sync.Mutex // guards the next four fields
+	latest       []drbd.Device
+	readAt       time.Time
+	present      Trust     // as of the last View.Present
+	downgradedAt time.Time // when View.ListsStale last ended
 
 	mu        sync.Mutex
 	inventory Inventory
@@ -95,8 +105,10 @@ type record struct {
 	mark    drbd.Mark
 	stored  *drbd.Mark // nil if there is no file
 	doubted bool
-	holds   int  // the starts and disk moves that have not opened the device yet
-	opened  bool // the connection may allow two Primaries
+	// listed is the entry of View.Stale in the previous round. healed is the latest entry that this node has seen end.
+	listed, healed cluster.StaleReplica
+	holds          int  // the starts and disk moves that have not opened the device yet
+	opened         bool // the connection may allow two Primaries
 	// raised is set once the resource has been up. If an administrator then takes it down, only a start brings it up.
 	raised  bool
 	raiseAt time.Time // of the next attempt
@@ -117,7 +129,7 @@ func (k *Keeper) update(r *resource, change func()) {
 	defer k.mu.Unlock()
 	change()
 	if r.mark.Objection = r.problem; r.doubted {
-		r.mark.Objection = "may be old, because this node was outside the cluster while it was disconnected; connect it"
+		r.mark.Objection = "may be old, because its peer may have continued alone; connect it"
 	}
 	switch changed := r.stored == nil || *r.stored != r.mark; {
 	case !r.managed && r.stored != nil:
@@ -152,6 +164,10 @@ func (k *Keeper) factsOf(ctx context.Context, r *resource, devices []drbd.Device
 	now := k.read(r)
 	v := k.Cluster.View(ctx, now.peer, now.vms)
 	f := facts{State: drbd.StateOf(devices, r.name), Mark: now.mark, peer: v.Peer, doubted: now.doubted, used: now.holds > 0, owner: v.Owner, busy: v.Busy}
+	f.present, f.mayListPeer, f.entry = v.Present, v.MayListPeer, v.Stale[r.name]
+	if listed := f.entry.Node == k.Self && f.entry != now.healed; listed {
+		f.doubted = true
+	}
 	f.rival = slices.ContainsFunc(v.PeerReplicas, func(o cluster.Replica) bool { return o.Resource == r.name && o.Data == cluster.ReplicaCurrent })
 	for _, vm := range now.vms {
 		if runs, handover := k.Guest(vm); runs {

@@ -99,6 +99,12 @@ func (c *cmand) Ask(ctx context.Context, _ cluster.NodeID, r mirror.Request) (mi
 	return reply, errors.Join(ctx.Err(), peer.ctx.Err())
 }
 
+func (c *cmand) ListStale(context.Context, cluster.NodeID, string) error {
+	return errors.ErrUnsupported
+}
+
+func (c *cmand) Unlist(context.Context, string, cluster.StaleReplica) {}
+
 func (c *cmand) AwaitDown(ctx context.Context, _ cluster.NodeID) error {
 	for ctx.Err() == nil && c.View(ctx, 0, nil).Peer != mirror.Down {
 		time.Sleep(drbdtest.Tick)

@@ -57,11 +57,11 @@ func (k *Keeper) Answer(ctx context.Context, q Request) (reply Reply) {
 	switch {
 	case err != nil:
 	case q.Op == Share:
-		err = r.locked(ctx, func() error {
+		err = k.change(ctx, r, func(f facts) error {
 			if err := k.open(ctx, r); err != nil {
 				return err
 			}
-			return k.makePrimary(ctx, r)
+			return k.makePrimary(ctx, r, f)
 		})
 	default:
 		err = k.change(ctx, r, func(f facts) error {

@@ -82,7 +82,7 @@ func (k *Keeper) promote(ctx context.Context, r *resource) error {
 					return err
 				}
 			}
-			return k.makePrimary(ctx, r)
+			return k.makePrimary(ctx, r, f)
 		})
 		if final := next == promote || next == refuse; err == nil || final || time.Now().After(deadline) {
 			return err
@@ -116,9 +116,20 @@ func refusal(f facts) error {
 	return errors.New("the other node is still Primary")
 }
 
-func (k *Keeper) makePrimary(ctx context.Context, r *resource) error {
+// makePrimary also ends the entry of this node's replica, because the peer's cmand may be absent. The promotion of a
+// connected Secondary needs the peer's answer, so it proves that the connection is not one from before a hang.
+func (k *Keeper) makePrimary(ctx context.Context, r *resource, before facts) error {
 	k.update(r, func() { r.mark.Promoted, r.managed = true, true })
-	return k.admin(ctx, r, "primary")
+	err := k.admin(ctx, r, "primary")
+	if err != nil || before.entry.Node != k.Self || before.Primary {
+		return err
+	}
+	after, err := k.look(ctx, r)
+	if after.InSync() {
+		k.update(r, func() { r.healed = before.entry })
+		k.Cluster.Unlist(ctx, r.name, before.entry)
+	}
+	return err
 }
 
 // demote fails if anything has the device open.

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/sys/blockdev"
@@ -26,13 +25,15 @@ type System interface {
 	// Marks returns the stored marks, by resource. SetMark removes a mark if it is nil.
 	Marks() map[string]*drbd.Mark
 	SetMark(resource string, m *drbd.Mark) error
-	// TrustedAt returns when an earlier cmand of this boot last trusted all replicas, or the zero time.
-	TrustedAt() time.Time
-	SetTrusted(trusted bool)
+	// Trust returns what an earlier cmand of this boot has passed to SetTrust.
+	Trust() Trust
+	SetTrust(Trust)
 }
 
 // Local is the System of this host.
-type Local struct{}
+type Local struct {
+	Dir string // holds the Trust
+}
 
 func (Local) Devices(ctx context.Context) ([]drbd.Device, error)  { return drbd.Read(ctx) }
 func (Local) Outdate(ctx context.Context, device string) error    { return drbd.Outdate(ctx, device) }
@@ -77,21 +78,29 @@ func (Local) SetMark(resource string, m *drbd.Mark) error {
 	return m.Write(resource)
 }
 
-// presenceFile is empty. Its modification time is the result of System.TrustedAt.
-const presenceFile = drbd.MarkDir + "/.present"
-
-func (Local) TrustedAt() time.Time {
-	info, err := os.Stat(presenceFile)
-	if err != nil {
-		return time.Time{}
+// trustFile returns the name of an empty file whose modification time is Trust.At. Release 0.10 ignores the list of stale
+// replicas. It knows only the second name, so after a rollback it doubts each disconnected replica that may be listed.
+func (l Local) trustFile(listable bool) string {
+	if listable {
+		return filepath.Join(l.Dir, ".present-listable")
 	}
-	return info.ModTime()
+	return filepath.Join(l.Dir, ".present")
 }
 
-func (Local) SetTrusted(trusted bool) {
-	if trusted {
-		_ = os.WriteFile(presenceFile, nil, 0o644) // without it, the next cmand only trusts less
+func (l Local) Trust() (latest Trust) {
+	for _, listable := range []bool{false, true} {
+		if info, err := os.Stat(l.trustFile(listable)); err == nil && info.ModTime().After(latest.At) {
+			latest = Trust{info.ModTime(), listable}
+		}
+	}
+	return latest
+}
+
+func (l Local) SetTrust(t Trust) {
+	os.Remove(l.trustFile(!t.Listable)) // it is usually missing
+	if t.At.IsZero() {
+		os.Remove(l.trustFile(t.Listable))
 	} else {
-		os.Remove(presenceFile) // it may be missing
+		_ = os.WriteFile(l.trustFile(t.Listable), nil, 0o644) // without it, the next cmand only trusts less
 	}
 }

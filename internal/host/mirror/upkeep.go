@@ -52,6 +52,7 @@ func (k *Keeper) round(ctx context.Context) (replicas []cluster.Replica, _ error
 	}
 	for _, r := range managed {
 		f := k.factsOf(ctx, r, devices)
+		k.followEntry(ctx, r, f)
 		k.update(r, func() {
 			r.raised = r.raised || f.Up && (r.raiseAt.IsZero() || f.Connected)
 			r.mark.Promoted = r.mark.Promoted || f.Primary && f.claim == OwnsGuest
@@ -68,6 +69,20 @@ func (k *Keeper) round(ctx context.Context) (replicas []cluster.Replica, _ error
 		})
 	}
 	return replicas, nil
+}
+
+// followEntry has the peer's entry removed when DRBD, read after that entry was made, is in sync. The listed node cannot
+// do that, because after a hang its DRBD still shows the old connection.
+func (k *Keeper) followEntry(ctx context.Context, r *resource, f facts) {
+	k.update(r, func() {
+		if ofPeer := r.listed.Node != 0 && r.listed.Node != k.Self; ofPeer && f.InSync() {
+			r.healed = r.listed
+		}
+		r.listed = f.entry
+	})
+	if f.entry.Node != 0 && f.entry == k.read(r).healed && f.present {
+		k.Cluster.Unlist(ctx, r.name, f.entry)
+	}
 }
 
 // report returns the state of this node's replica. The caller holds Keeper.mu.

@@ -42,6 +42,12 @@ const (
 // mirrorStates puts the state that explains the most last.
 var mirrorStates = []MirrorState{MirrorInSync, MirrorDisconnected, MirrorSyncing, MirrorStandAlone, MirrorDiskFailed, MirrorDown, MirrorDiskHung}
 
+// StaleReplica names the node whose replica of a DRBD resource may lack writes, until the resource is in sync again.
+type StaleReplica struct {
+	Node   NodeID
+	Serial int64 // differs for each entry
+}
+
 // Mirror is the status of one DRBD resource of a VM.
 type Mirror struct {
 	Resource   string      `json:"resource"`

@@ -112,8 +112,8 @@ func (h mirrorHost) Migrate(ctx context.Context, svc conf.Service, node string, 
 }
 
 // blocks is drbd.Blocks.
-func (h mirrorHost) blocks(context.Context, string) bool {
-	return slices.ContainsFunc(h.pair.VMs, func(vm string) bool {
+func (h mirrorHost) blocks(_ context.Context, _ string, exceptManaged bool) bool {
+	return !exceptManaged && slices.ContainsFunc(h.pair.VMs, func(vm string) bool {
 		s := h.drbd.State(vm)
 		return s.Primary && s.Connected && !h.drbd.Reaches(vm)
 	})

@@ -145,6 +145,7 @@ func (p *MirrorPair) equip(id cluster.NodeID, o *daemon.Options) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.site.Hosts[id-1].Older {
+		h.process.Older = true
 		o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: rgmanager.OldestProtocol}
 	}
 	p.servers[id-1] = server{process: h.process, inRing: true, fedAt: p.servers[id-1].fedAt, handover: map[string]cluster.Handover{}}

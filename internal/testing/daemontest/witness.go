@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 const (
@@ -118,10 +119,14 @@ func (q qdiskd) status(context.Context) *cluster.QuorumDevice {
 	return d
 }
 
-// AwaitEnded leaves the fencing to the watchdog's whole timeout.
 func (q qdiskd) AwaitEnded(ctx context.Context, _ cluster.NodeID) error {
-	<-ctx.Done()
-	return ctx.Err()
+	for ended := false; !ended; {
+		if err := wait.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+		q.with(q.id, func(own, other *witnessBlock) { ended = own.reaches && time.Since(other.beatAt) > witnessLease })
+	}
+	return nil
 }
 
 func (q qdiskd) Pulse(context.Context) (p cluster.Pulse) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -21,11 +22,11 @@ type Host struct {
 
 // memory is what a host loses in a power cut.
 type memory struct {
-	boot      context.Context // nil while the host is off
-	frozen    bool
-	process   *Process // the latest cmand
-	marks     map[string]*drbd.Mark
-	trustedAt time.Time
+	boot    context.Context // nil while the host is off
+	frozen  bool
+	process *Process // the latest cmand
+	marks   map[string]*drbd.Mark
+	trust   mirror.Trust
 }
 
 func (h *Host) named(resource string) *replica {

@@ -129,3 +129,9 @@ func (p *Pair) Failure() (text string) {
 	p.do(func() { text = p.failure })
 	return text
 }
+
+// Lags reports whether a host's replica lacks an acknowledged write.
+func (p *Pair) Lags(id cluster.NodeID, resource string) (lags bool) {
+	p.do(func() { lags = p.Host(id).named(resource).last < p.written[resource] })
+	return lags
+}

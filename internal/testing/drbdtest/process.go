@@ -26,6 +26,8 @@ type Process struct {
 	Keeper *mirror.Keeper
 	host   *Host
 	ctx    context.Context
+	// Older is set for release 0.10, which does not find a listable mirror.Trust.
+	Older bool
 	// Kill ends the process, which then changes nothing on its host.
 	Kill func()
 }
@@ -217,16 +219,12 @@ func (c *Process) SetMark(resource string, m *drbd.Mark) error {
 	})
 }
 
-func (c *Process) TrustedAt() (at time.Time) {
-	c.read(func() { at = c.host.trustedAt })
-	return at
+func (c *Process) Trust() (t mirror.Trust) {
+	c.read(func() { t = c.host.trust })
+	if c.Older && t.Listable {
+		return mirror.Trust{}
+	}
+	return t
 }
 
-func (c *Process) SetTrusted(trusted bool) {
-	c.read(func() {
-		c.host.trustedAt = time.Time{}
-		if trusted {
-			c.host.trustedAt = time.Now()
-		}
-	})
-}
+func (c *Process) SetTrust(t mirror.Trust) { c.read(func() { c.host.trust = t }) }

@@ -1,0 +1,32 @@
+package rgmanager
+
+import (
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+)
+
+func TestHealingKeepsALaterEntry(t *testing.T) {
+	m := large(t, 3, 0)
+	earlier, later := cluster.StaleReplica{Node: 2, Serial: 1}, cluster.StaleReplica{Node: 2, Serial: 2}
+	m.StaleReplicas = map[string]cluster.StaleReplica{"web": later}
+	m.Step(ReplicaHealed{Resource: "web", Entry: earlier})
+	if got := m.Intent().StaleReplicas["web"]; got != later {
+		t.Errorf("the entry is %+v; want %+v", got, later)
+	}
+	m.Step(ReplicaHealed{Resource: "web", Entry: later})
+	if got := m.Intent().StaleReplicas; len(got) > 0 {
+		t.Errorf("the entries are %+v; want none", got)
+	}
+}
+
+// A member of release 0.10 would reach another state.
+func TestEntriesSurviveAColdStartOfOneRelease(t *testing.T) {
+	for protocol, want := range map[int]int{featureStaleReplicas: 1, featureStaleReplicas - 1: 0} {
+		m := members(t, protocol, "")
+		m.restoreIntent(Intent{Revision: Revision{Epoch: 99}, StaleReplicas: map[string]cluster.StaleReplica{"web": {Node: 2, Serial: 1}}}, true)
+		if len(m.StaleReplicas) != want {
+			t.Errorf("protocol %d: the entries are %+v; want %d", protocol, m.StaleReplicas, want)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package mirror
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// unlistings counts the calls of Cluster.Unlist.
+type unlistings struct {
+	Cluster
+	count int
+}
+
+func (u *unlistings) Unlist(context.Context, string, cluster.StaleReplica) { u.count++ }
+
+func TestOnlyALaterReadingEndsThePeersEntry(t *testing.T) {
+	const inSync, syncing, alone = "Primary/Secondary UpToDate/UpToDate", "Primary/Secondary UpToDate/Inconsistent", "Primary/Unknown UpToDate/Outdated"
+	type round struct {
+		drbd   string
+		serial int64
+	}
+	for name, c := range map[string]struct {
+		listed cluster.NodeID
+		rounds []round
+		ends   bool
+	}{
+		"in sync again":                  {2, []round{{alone, 1}, {inSync, 1}}, true},
+		"read before the entry was made": {2, []round{{inSync, 1}, {alone, 1}}, false},
+		"read before a new entry":        {2, []round{{alone, 1}, {inSync, 2}, {alone, 2}}, false},
+		"still resynchronizing":          {2, []round{{alone, 1}, {syncing, 1}, {syncing, 1}}, false},
+		"its own entry, after a hang":    {1, []round{{inSync, 1}, {inSync, 1}}, false},
+	} {
+		calls := &unlistings{}
+		k, r := &Keeper{Self: 1, Cluster: calls}, &resource{name: "web"}
+		for _, now := range c.rounds {
+			f := given(t, now.drbd)
+			f.present, f.entry = true, cluster.StaleReplica{Node: c.listed, Serial: now.serial}
+			k.followEntry(t.Context(), r, f)
+		}
+		if ends := calls.count > 0; ends != c.ends {
+			t.Errorf("%s: the entry ends = %t; want %t", name, ends, c.ends)
+		}
+	}
+}
+
+// Release 0.10 keeps its trust in the file .present, and ignores the list of stale replicas.
+func TestTrustAcrossReleases(t *testing.T) {
+	l := Local{Dir: t.TempDir()}
+	older := filepath.Join(l.Dir, ".present")
+	if err := os.WriteFile(older, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if got := l.Trust(); got.At.IsZero() || got.Listable {
+		t.Errorf("after an upgrade, the trust is %+v", got)
+	}
+	for _, want := range []Trust{{time.Now(), true}, {}, {time.Now(), false}, {time.Now(), true}, {time.Now(), false}, {}} {
+		l.SetTrust(want)
+		if got := l.Trust(); got.At.IsZero() != want.At.IsZero() || got.Listable != want.Listable {
+			t.Errorf("the trust is %+v; want %+v", got, want)
+		}
+		if _, err := os.Stat(older); (err == nil) != (!want.At.IsZero() && !want.Listable) {
+			t.Errorf("after SetTrust(%+v), release 0.10 finds %v", want, err)
+		}
+	}
+}

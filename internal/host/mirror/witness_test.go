@@ -1,0 +1,204 @@
+package mirror_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/drbdtest"
+)
+
+// onSite runs a test with several seeds, which decide when DRBD notices a loss.
+func onSite(t *testing.T, seeds uint64, outageTimeout int, vms []string, test func(site)) {
+	t.Helper()
+	for seed := range seeds {
+		synctest.Test(t, func(t *testing.T) {
+			if failure := withSite(t, seed, outageTimeout, vms, test); failure != "" {
+				t.Fatalf("seed %d: %s", seed, failure)
+			}
+		})
+	}
+}
+
+// wantWrites fails unless the guests make progress on a node.
+func (s site) wantWrites(id cluster.NodeID, vms ...string) {
+	for _, vm := range vms {
+		if !writes(s.DRBD, vm) || s.DRBD.Host(id).Guest(vm) != drbdtest.Writing {
+			s.DRBD.Fail("%s does not write on node %d", vm, id)
+		}
+	}
+}
+
+// wantNoWrites fails if a guest writes within that time.
+func (s site) wantNoWrites(vm string, d time.Duration) {
+	before := s.DRBD.Written(vm)
+	time.Sleep(d)
+	if s.DRBD.Written(vm) != before {
+		s.DRBD.Fail("%s has written", vm)
+	}
+}
+
+func (s site) wantNoRestart(vms ...string) {
+	for _, vm := range vms {
+		if _, starts := s.World.Running(vm); starts != 1 {
+			s.DRBD.Fail("%s has started %d times", vm, starts)
+		}
+	}
+}
+
+func TestSurvivorContinuesAtOnce(t *testing.T) {
+	for _, outageTimeout := range []int{40, 180} {
+		for _, fault := range []string{"cord", "freeze"} {
+			t.Run(fmt.Sprint(fault, outageTimeout), func(t *testing.T) {
+				onSite(t, 1, outageTimeout, webAndDB, func(s site) {
+					s.play("0 " + fault + " 2")
+					s.wantNoWrites("db", drbdtest.NoticeTime+time.Second)
+					s.wantWrites(1, "web")
+					s.wantNoWrites("db", 20*time.Second)
+					time.Sleep(time.Duration(outageTimeout+60) * time.Second)
+					s.wantWrites(1, "web", "db")
+					s.awaitRepair()
+					s.wantNoRestart("web")
+				})
+			})
+		}
+	}
+}
+
+func TestTenMirrorsContinueTogether(t *testing.T) {
+	var vms []string
+	for i := range 20 {
+		vms = append(vms, fmt.Sprint("vm", i))
+	}
+	onSite(t, 1, 180, vms, func(s site) {
+		s.play("0 cord 2")
+		time.Sleep(drbdtest.NoticeTime + time.Second)
+		continued := 0
+		for _, vm := range vms {
+			if state := s.DRBD.Host(1).State(vm); state.Primary && state.Ahead() && !state.Suspended {
+				continued++
+			}
+		}
+		if continued != 10 {
+			s.DRBD.Fail("%d mirrors continue; want 10", continued)
+		}
+	})
+}
+
+func TestReturningHostLosesNoGuest(t *testing.T) {
+	for name, schedule := range map[string]string{
+		"both links and the BMC": "0 isolate 2; 25 rejoin 2",
+		"both links":             "0 cable-out 2; 0 switch-out 2; 25 switch-in 2",
+		"a stall":                "0 freeze 2; 15 thaw 2",
+		"twice":                  "0 freeze 2; 15 thaw 2; 25 freeze 1; 15 thaw 1",
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, 3, 40, webAndDB, func(s site) {
+				s.play(schedule)
+				s.awaitRepair()
+				s.wantNoRestart(s.VMs...)
+			})
+		})
+	}
+}
+
+// In each case, web writes alone on node 1, which then dies. DRBD on node 2 still calls its replica UpToDate. The guest is
+// stopped where node 1 would otherwise outdate that replica.
+func TestStaleReplicaIsNotUsed(t *testing.T) {
+	const cutOff, hung = "0 isolate 2; 15 ", "0 freeze 2; 0 cable-out 2; 15 "
+	for name, c := range map[string]struct {
+		schedule string
+		seeds    uint64
+	}{
+		"it returns later":                {cutOff + "cut 1; 1 rejoin 2; 0 cable-in 2", 1},
+		"it is overridden":                {cutOff + "cut 1; 1 rejoin 2; 5 expected 2", 1},
+		"it is overridden, and restarts":  {cutOff + "cut 1; 1 rejoin 2; 5 expected 2; 5 restart 2", 1},
+		"it has returned":                 {cutOff + "stop-web 1; 5 rejoin 2; 20 cut 1", 1},
+		"it has returned, and restarts":   {cutOff + "stop-web 1; 5 rejoin 2; 20 restart 2; 10 cut 1", 1},
+		"it returns during the resync":    {cutOff + "rejoin 2; 0 cable-in 2; 30 cut 1", 1},
+		"it wakes later":                  {hung + "cut 1; 0 thaw 2; 4 expected 2", 3},
+		"it has woken":                    {hung + "stop-web 1; 5 thaw 2; 20 cut 1", 4},
+		"it returns with release 0.10":    {cutOff + "stop-web 1; 2 downgrade 2; 2 rejoin 2; 20 cut 1", 1},
+		"it returns, and is rolled back":  {cutOff + "stop-web 1; 5 rejoin 2; 10 downgrade 2; 20 cut 1", 1},
+		"it wakes beside release 0.10":    {hung + "stop-web 1; 2 downgrade 1; 2 thaw 2; 20 cut 1", 2},
+		"the peer's override is outlived": {cutOff + "stop-web 1; 3 cord 1; 1 rejoin 2; 5 expected 2; 10 up 1; 20 restart 2; 10 cut 1", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, c.seeds, 180, webAndDB, func(s site) {
+				s.DRBD.SetSyncTime(time.Minute)
+				s.play(c.schedule + "; 40 start-web 2")
+				if !s.DRBD.Lags(2, "web") {
+					s.DRBD.Fail("the replica of node 2 lacks no write")
+				}
+				s.wantNoWrites("web", 100*time.Second)
+				s.play("0 up 1; 0 cable-in 1; 30 start-web 1")
+				s.awaitRepair()
+			})
+		})
+	}
+}
+
+func TestGuestsWaitWithoutAnEntry(t *testing.T) {
+	for name, schedule := range map[string]string{
+		"the witness hangs":          "0 witness-hangs 1; 5 cord 2",
+		"the lost host has 0.10":     "0 downgrade 2; 20 cord 2",
+		"the surviving one has 0.10": "0 downgrade 1; 20 cord 2",
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, 1, 180, webAndDB, func(s site) {
+				s.play(schedule)
+				s.wantNoWrites("web", 2*time.Minute)
+				s.awaitRepair()
+				s.wantNoRestart("web")
+			})
+		})
+	}
+}
+
+// The witness hangs after it has given node 1 its vote. With some seeds, DRBD notices the loss only afterwards.
+func TestEntryMustReachTheWitness(t *testing.T) {
+	waited := false
+	onSite(t, 4, 180, webAndDB, func(s site) {
+		s.play("0 isolate 2; 5 witness-hangs 1; 25 restart 2")
+		waited = waited || s.DRBD.Host(1).State("web").Suspended
+		s.play("0 cut 1; 1 witness-works 1; 0 rejoin 2; 100 up 1")
+		s.awaitRepair()
+	})
+	if !waited {
+		t.Error("web has never waited for the witness")
+	}
+}
+
+func TestHealedMirrorFailsOver(t *testing.T) {
+	onSite(t, 1, 40, webAndDB, func(s site) {
+		s.play("0 isolate 2; 20 rejoin 2")
+		s.awaitRepair()
+		s.play("0 cut 1")
+		time.Sleep(30 * time.Second)
+		s.wantWrites(2, "web", "db")
+	})
+}
+
+// The cmand that has made the entry leaves during the resynchronization. Its host is then switched off.
+func TestEntryEndsWithoutItsAuthor(t *testing.T) {
+	onSite(t, 1, 40, webAndDB, func(s site) {
+		s.DRBD.SetSyncTime(30 * time.Second)
+		s.play("0 isolate 2; 20 rejoin 2; 0 cable-in 2; 15 leave 1")
+		time.Sleep(3 * time.Minute)
+		s.wantWrites(2, "web")
+		s.play("0 cut 1")
+		time.Sleep(drbdtest.NoticeTime + time.Second)
+		s.wantWrites(2, "web", "db")
+	})
+}
+
+// An override that changes nothing costs no failover.
+func TestNeedlessOverride(t *testing.T) {
+	onSite(t, 1, 40, webAndDB, func(s site) {
+		s.play("0 cord 2; 20 expected 1")
+		time.Sleep(2 * time.Minute)
+		s.wantWrites(1, "web", "db")
+	})
+}
