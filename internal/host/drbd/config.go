@@ -37,7 +37,8 @@ type Resource struct {
 type Host struct {
 	Name    string `xml:"name,attr"`
 	Address struct {
-		Port int `xml:"port,attr"`
+		Port int    `xml:"port,attr"`
+		IP   string `xml:",chardata"`
 	} `xml:"address"`
 	Volumes []Volume `xml:"volume"`
 }
@@ -67,7 +68,7 @@ func (r Resource) Has(path string) bool {
 
 // ReadConfig returns the resources in this host's files.
 func ReadConfig(ctx context.Context) ([]Resource, error) {
-	text, err := Admin(ctx, "dump-xml", "all")
+	text, err := Admin(ctx, "dump-xml", "--dry-run", "all") // otherwise it fails while a replication address is missing
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,12 @@ type Mark struct {
 	Promoted bool `json:",omitempty"`
 	// Unsettled means that the connection may allow two Primaries, or may have ended through cmand's doing.
 	Unsettled bool `json:",omitempty"`
+	// Unbound means that the replication address has been missing, after which DRBD stops connecting.
+	Unbound bool `json:",omitempty"`
+	// Address is the netlink.AddressID of the replication address. Parked means that DRBD was StandAlone for another
+	// reason at that reading, such as drbdadm disconnect or a split brain.
+	Address int64 `json:",omitempty"`
+	Parked  bool  `json:",omitempty"`
 	// Objection is why cmand would refuse a promotion that DRBD allows.
 	Objection string `json:",omitempty"`
 }

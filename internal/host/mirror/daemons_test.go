@@ -65,6 +65,8 @@ func (s site) apply(verb string, id cluster.NodeID) {
 		s.Cut(id)
 	case "up":
 		s.Boot(id)
+	case "address-off", "address-on":
+		s.DRBD.Host(id).SetAddress(verb == "address-on")
 	default:
 		s.command(verb, id)
 	}
@@ -115,6 +117,7 @@ func (s site) awaitRepair() {
 	s.Change(func(site *daemontest.Site) {
 		*site = daemontest.Site{Hosts: [2]daemontest.HostFaults{{Older: site.Hosts[0].Older}, {Older: site.Hosts[1].Older}}}
 	})
+	s.play("0 address-on 1; 0 address-on 2")
 	for deadline := time.Now().Add(15 * time.Minute); !s.inOrder() && time.Now().Before(deadline); time.Sleep(5 * time.Second) {
 		s.Boot(1)
 		s.Boot(2)
@@ -149,7 +152,7 @@ func TestDaemons(t *testing.T) {
 	search{
 		seeds: 30,
 		verbs: "isolate isolate isolate rejoin rejoin freeze freeze thaw thaw cut cut cord cord up up cable-out cable-in switch-out switch-in " +
-			"witness-hangs witness-works restart leave shutdown expected expected migrate downgrade upgrade",
+			"witness-hangs witness-works restart leave shutdown expected expected migrate downgrade upgrade address-off address-on",
 	}.run(t, func(t *testing.T, seed uint64, schedule string) string {
 		return withSite(t, seed, []int{40, 180}[seed%2], webAndDB, func(s site) {
 			s.play(schedule)

@@ -59,6 +59,8 @@ type facts struct {
 	claim   Claim // of that use
 	owner   bool  // the cluster has one of its VMs on this node
 	busy    bool  // the cluster is starting, stopping or moving one of its VMs
+	// addressed is set if this node has had its replication address for a whole round.
+	addressed bool
 	// rival is set if the peer reports its own copy as current.
 	rival bool
 }
@@ -79,6 +81,7 @@ const (
 	overrulePeer step = "overrule the peer"
 	listPeer     step = "list the peer as stale"
 	peerIsDown   step = "continue without the peer"
+	reconnect    step = "connect again"
 	settle       step = "settle the connection"
 )
 
@@ -106,7 +109,7 @@ func (f facts) link() cluster.MirrorState {
 		return cluster.MirrorSyncing
 	case f.Disk == drbd.Diskless, f.PeerDisk == drbd.Diskless:
 		return cluster.MirrorDiskFailed
-	case f.StandAlone:
+	case f.StandAlone && !f.Unbound:
 		return cluster.MirrorStandAlone
 	}
 	return cluster.MirrorDisconnected
@@ -237,8 +240,11 @@ func (f facts) upkeep() step {
 		return demote
 	case missedPeer && f.Primary && f.claim == OwnsGuest:
 		return overrulePeer
-	case f.Unsettled && !(f.Primary && f.PeerPrimary):
+	case f.Primary && f.PeerPrimary:
+	case f.Unsettled:
 		return settle
+	case f.Unbound && f.addressed:
+		return reconnect
 	}
 	return nothing
 }

@@ -21,7 +21,7 @@ func given(t *testing.T, text string) (f facts) {
 		f.Current = []string{"/dev/drbd0"}
 	}
 	flags := map[string]*bool{"suspended": &f.Suspended, "standalone": &f.StandAlone, "promoted": &f.Promoted, "unsettled": &f.Unsettled,
-		"doubted": &f.doubted, "used": &f.used, "owner": &f.owner, "busy": &f.busy, "rival": &f.rival}
+		"doubted": &f.doubted, "used": &f.used, "owner": &f.owner, "busy": &f.busy, "rival": &f.rival, "unbound": &f.Unbound, "addressed": &f.addressed}
 	for _, word := range words[2:] {
 		switch {
 		case flags[word] != nil:
@@ -135,6 +135,9 @@ func TestUpkeep(t *testing.T) {
 		"Secondary/Unknown Outdated/DUnknown standalone":            nothing,
 		"Secondary/Unknown Outdated/DUnknown standalone unsettled":  settle,
 		"Primary/Unknown UpToDate/Outdated guest":                   nothing,
+		"Secondary/Unknown Outdated/DUnknown standalone unbound":    nothing,
+		"Secondary/Unknown Outdated/DUnknown unbound addressed":     reconnect,
+		"Primary/Primary UpToDate/UpToDate guest unbound addressed": nothing,
 		"Primary/Unknown UpToDate/Outdated guest rival":             overrulePeer,
 		"Secondary/Unknown UpToDate/Outdated rival":                 nothing,
 	})

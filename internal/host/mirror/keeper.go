@@ -110,11 +110,12 @@ type record struct {
 	holds          int  // the starts and disk moves that have not opened the device yet
 	opened         bool // the connection may allow two Primaries
 	// raised is set once the resource has been up. If an administrator then takes it down, only a start brings it up.
-	raised  bool
-	raiseAt time.Time // of the next attempt
-	tending bool
-	disk    diskWatch
-	failure string // the last one that was logged
+	raised    bool
+	raiseAt   time.Time // of the next attempt
+	tending   bool
+	disk      diskWatch
+	addressed bool   // see facts
+	failure   string // the last one that was logged
 }
 
 func (k *Keeper) read(r *resource) record {
@@ -164,6 +165,7 @@ func (k *Keeper) factsOf(ctx context.Context, r *resource, devices []drbd.Device
 	now := k.read(r)
 	v := k.Cluster.View(ctx, now.peer, now.vms)
 	f := facts{State: drbd.StateOf(devices, r.name), Mark: now.mark, peer: v.Peer, doubted: now.doubted, used: now.holds > 0, owner: v.Owner, busy: v.Busy}
+	f.addressed = now.addressed
 	f.present, f.mayListPeer, f.entry = v.Present, v.MayListPeer, v.Stale[r.name]
 	if listed := f.entry.Node == k.Self && f.entry != now.healed; listed {
 		f.doubted = true

@@ -235,6 +235,8 @@ func (p *pair) apply(verb string, id cluster.NodeID) {
 	switch verb {
 	case "cable-out", "cable-in":
 		p.Cable(verb == "cable-in")
+	case "address-off", "address-on":
+		n.SetAddress(verb == "address-on")
 	case "migrate":
 		p.moves = true
 	case "cut":
@@ -308,11 +310,12 @@ func TestPair(t *testing.T) {
 	config, _ := doc.Config()
 	search{
 		seeds: 200,
-		verbs: "cable-out cable-out cable-in migrate migrate cut cut up up restart leave isolate rejoin",
+		verbs: "cable-out cable-out cable-in migrate migrate cut cut up up restart leave isolate rejoin address-off address-on",
 		kept: []string{
 			"5 leave 2; 5 cable-out 1; 40 cut 1; 10 up 2", // DRBD still calls the replica of node 2 UpToDate
 			"5 cable-out 1; 40 cut 1; 1 cut 2; 10 up 2",
 			"5 cable-out 1; 40 cut 1",
+			"1 leave 1; 1 address-off 1; 20 address-on 1", // no cmand sees the address go
 			"5 cut 2; 40 cut 1; 10 up 2",
 		},
 	}.run(t, func(t *testing.T, seed uint64, schedule string) string {
@@ -321,7 +324,7 @@ func TestPair(t *testing.T) {
 		p.nodes = [2]*node{{Host: p.Host(1), pair: p}, {Host: p.Host(2), pair: p}}
 		p.nodes[0].peer, p.nodes[1].peer = p.nodes[1], p.nodes[0]
 		go p.manage(ctx)
-		play(p.Pair, "0 up 1; 0 up 2; 60 up 1; "+schedule+"; 60 cable-in 1; 0 up 1; 0 up 2; 150 up 1; 0 up 2; 90 up 1", p.apply)
+		play(p.Pair, "0 up 1; 0 up 2; 60 up 1; "+schedule+"; 60 cable-in 1; 0 address-on 1; 0 address-on 2; 0 up 1; 0 up 2; 150 up 1; 0 up 2; 90 up 1", p.apply)
 		wantRepaired(p.Pair, guest)
 		cancel()
 		p.do(func() { p.nodes[0].cut(0); p.nodes[1].cut(0) })

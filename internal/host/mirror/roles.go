@@ -66,7 +66,7 @@ func (k *Keeper) promote(ctx context.Context, r *resource) error {
 		next := await
 		err := k.change(ctx, r, func(f facts) error {
 			if !f.Up {
-				return cmp.Or(k.raise(ctx, r), errors.New("it is down"))
+				return cmp.Or(k.raise(ctx, r, f), errors.New("it is down"))
 			}
 			if next = f.beforeStart(); next == outdatePeer && confirmed {
 				next = promote
@@ -78,7 +78,8 @@ func (k *Keeper) promote(ctx context.Context, r *resource) error {
 				next = await
 			}
 			if k.read(r).opened {
-				if err := k.settle(ctx, r, f); err != nil {
+				err := k.settle(ctx, r, f)
+				if cannotConnect := !f.Connected && k.addressID(r) == 0; err != nil && !cannotConnect {
 					return err
 				}
 			}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/sys/blockdev"
+	"fangnetz/internal/sys/netlink"
 )
 
 // System is what a Keeper uses of its host. Tests replace Local with a model of DRBD.
@@ -17,6 +19,8 @@ type System interface {
 	Admin(ctx context.Context, args ...string) error
 	Outdate(ctx context.Context, device string) error
 	IsWritten(device string) bool
+	// AddressID is netlink.AddressID. It is negative if that is unknown.
+	AddressID(ip string) int64
 	// FilesStamp changes with the files in drbd.ConfigDir.
 	FilesStamp() string
 	Config(ctx context.Context) ([]drbd.Resource, error)
@@ -43,6 +47,18 @@ func (Local) Config(ctx context.Context) ([]drbd.Resource, error) { return drbd.
 func (Local) Admin(ctx context.Context, args ...string) error {
 	_, err := drbd.Admin(ctx, args...)
 	return err
+}
+
+func (Local) AddressID(ip string) int64 {
+	address, err := netip.ParseAddr(ip)
+	if err != nil {
+		return -1
+	}
+	id, err := netlink.AddressID(address)
+	if err != nil {
+		return -1
+	}
+	return id
 }
 
 func (Local) FilesStamp() (stamp string) {

@@ -53,7 +53,10 @@ func (k *Keeper) round(ctx context.Context) (replicas []cluster.Replica, _ error
 	for _, r := range managed {
 		f := k.factsOf(ctx, r, devices)
 		k.followEntry(ctx, r, f)
+		address := k.addressID(r)
 		k.update(r, func() {
+			r.mark, r.addressed = followAddress(r.mark, address, f.State)
+			f.Mark, f.addressed = r.mark, r.addressed
 			r.raised = r.raised || f.Up && (r.raiseAt.IsZero() || f.Connected)
 			r.mark.Promoted = r.mark.Promoted || f.Primary && f.claim == OwnsGuest
 			raise := !r.raised && time.Now().After(r.raiseAt)
@@ -107,12 +110,16 @@ func (k *Keeper) tend(ctx context.Context, r *resource, raise bool) {
 	err := k.change(ctx, r, func(f facts) error {
 		switch next := f.upkeep(); {
 		case raise:
-			return k.raise(ctx, r)
+			return k.raise(ctx, r, f)
 		case next == demote && f.Primary && k.isWritten(r): // by a disk move, or by a guest that the cluster has released
 		case next == demote:
 			return k.demote(ctx, r)
 		case next == overrulePeer:
 			then = Overrule
+		case next == reconnect:
+			err := k.settle(ctx, r, f)
+			k.update(r, func() { r.mark.Unbound = err != nil || !r.addressed })
+			return err
 		case next == settle:
 			err := k.settle(ctx, r, f)
 			if !f.Connected && f.peer == Member {
@@ -147,8 +154,11 @@ func (k *Keeper) isWritten(r *resource) bool {
 }
 
 // raise brings a resource up. Unlike drbdadm up, it also completes a failed attempt.
-func (k *Keeper) raise(ctx context.Context, r *resource) error {
+func (k *Keeper) raise(ctx context.Context, r *resource, f facts) error {
 	err := k.admin(ctx, r, "adjust")
+	if err != nil && k.addressID(r) == 0 {
+		err = k.raiseUnbound(ctx, r, f)
+	}
 	k.update(r, func() {
 		if r.raised, r.raiseAt = err == nil, time.Now().Add(raiseInterval); r.config.TwoPrimaries {
 			r.opened, r.mark.Unsettled = true, true

@@ -69,20 +69,25 @@ func TestSurvivorContinuesAtOnce(t *testing.T) {
 
 func TestTenMirrorsContinueTogether(t *testing.T) {
 	var vms []string
-	for i := range 20 {
+	for i := range 19 {
 		vms = append(vms, fmt.Sprint("vm", i))
 	}
 	onSite(t, 1, 180, vms, func(s site) {
-		s.play("0 cord 2")
-		time.Sleep(drbdtest.NoticeTime + time.Second)
-		continued := 0
+		var guests [2][]string // one node has at least ten
 		for _, vm := range vms {
-			if state := s.DRBD.Host(1).State(vm); state.Primary && state.Ahead() && !state.Suspended {
-				continued++
-			}
+			on, _ := s.World.Running(vm)
+			guests[on[0]-1] = append(guests[on[0]-1], vm)
 		}
-		if continued != 10 {
-			s.DRBD.Fail("%d mirrors continue; want 10", continued)
+		survivor := cluster.NodeID(1)
+		if len(guests[1]) > len(guests[0]) {
+			survivor = 2
+		}
+		s.play(fmt.Sprint("0 cord ", 3-survivor))
+		time.Sleep(drbdtest.NoticeTime + time.Second)
+		for _, vm := range guests[survivor-1] {
+			if state := s.DRBD.Host(survivor).State(vm); !state.Ahead() || state.Suspended {
+				s.DRBD.Fail("%s does not continue", vm)
+			}
 		}
 	})
 }

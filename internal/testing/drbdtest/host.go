@@ -17,6 +17,7 @@ type Host struct {
 	pair     *Pair
 	replicas []*replica
 	powerOff func()
+	address  int64 // see mirror.System.AddressID
 	memory
 }
 
@@ -58,6 +59,17 @@ func (h *Host) PowerOff() {
 
 // Freeze makes the host stand still, or continue. Its DRBD notices nothing meanwhile.
 func (h *Host) Freeze(frozen bool) { h.pair.do(func() { h.frozen = frozen && h.boot != nil }) }
+
+// SetAddress adds or removes the host's replication address. That lasts across a boot.
+func (h *Host) SetAddress(present bool) {
+	h.pair.do(func() {
+		if !present {
+			h.address = 0
+		} else if h.address == 0 {
+			h.address = time.Now().UnixNano()
+		}
+	})
+}
 
 func (h *Host) awaitThaw(boot context.Context) {
 	for frozen := true; boot.Err() == nil; time.Sleep(Tick) {
@@ -105,4 +117,12 @@ func (h *Host) State(resource string) (s drbd.State) {
 func (h *Host) Reaches(resource string) (reaches bool) {
 	h.pair.do(func() { reaches = h.named(resource).reaches() })
 	return reaches
+}
+
+// Disconnect is an administrator's drbdadm disconnect.
+func (h *Host) Disconnect(resource string) {
+	h.pair.do(func() {
+		h.named(resource).part()
+		h.named(resource).standAlone = true
+	})
 }

@@ -41,7 +41,7 @@ type Pair struct {
 func New(ctx context.Context, seed uint64, resources ...string) *Pair {
 	p := &Pair{random: rand.New(rand.NewPCG(seed, 1)), began: time.Now(), resources: resources, cable: true, syncTime: 2 * time.Second, written: map[string]int{}}
 	for i := range p.hosts {
-		p.hosts[i] = &Host{pair: p, ID: cluster.NodeID(i + 1)}
+		p.hosts[i] = &Host{pair: p, ID: cluster.NodeID(i + 1), address: 1}
 	}
 	a, b := p.hosts[0], p.hosts[1]
 	for _, name := range resources {

@@ -92,7 +92,16 @@ func (c *Process) Admin(_ context.Context, args ...string) error {
 }
 
 func (r *replica) admin(command string, allowsTwo bool) error {
+	if r.host.address == 0 && slices.Contains([]string{"adjust", "net-options", "connect"}, command) {
+		return errors.New("IP not found on this host")
+	}
 	switch command {
+	case "new-resource", "new-minor":
+	case "attach":
+		if r.up {
+			return errors.New("the device is configured")
+		}
+		r.up, r.standAlone = true, true
 	case "adjust":
 		r.up, r.standAlone, r.allowsTwo = true, false, false
 	case "secondary":
@@ -117,22 +126,27 @@ func (r *replica) admin(command string, allowsTwo bool) error {
 	return nil
 }
 
-// down tells a connected Primary that this replica is outdated, so that the Primary calls no handler.
 func (r *replica) down() error {
 	if r.guest != NoGuest {
 		return errStateChange
 	}
-	if r.reaches() && r.peer.primary {
-		r.peer.peerOutdated, r.peer.diverged = true, true
-		if r.disk == drbd.UpToDate {
-			r.disk = drbd.Outdated
-		}
-	}
-	if r.reaches() {
-		r.peer.loseConnection()
-	}
+	r.part()
 	r.detach()
 	return nil
+}
+
+// part ends a working connection in order. A Secondary outdates itself, so that its Primary calls no handler.
+func (r *replica) part() {
+	if !r.reaches() {
+		return
+	}
+	for _, o := range []*replica{r, r.peer} {
+		if o.primary && !o.peer.primary && o.peer.disk == drbd.UpToDate {
+			o.peerOutdated, o.diverged, o.peer.disk = true, true, drbd.Outdated
+		}
+	}
+	r.loseConnection()
+	r.peer.loseConnection()
 }
 
 func (c *Process) promote(r *replica) error {
@@ -179,6 +193,11 @@ func (c *Process) Outdate(_ context.Context, device string) error {
 func (c *Process) IsWritten(device string) (written bool) {
 	c.read(func() { written = c.at(device).guest != NoGuest })
 	return written
+}
+
+func (c *Process) AddressID(string) (id int64) {
+	c.host.pair.do(func() { id = c.host.address })
+	return id
 }
 
 func (c *Process) FilesStamp() string { return "" }

@@ -57,7 +57,8 @@ func (r *replica) trace(format string, args ...any) {
 
 // linked reports whether packets pass between the replicas.
 func (r *replica) linked() bool {
-	return r.host.pair.cable && r.host.answers() && r.peer.host.answers()
+	listens := func(h *Host) bool { return h.answers() && h.address != 0 }
+	return r.host.pair.cable && listens(r.host) && listens(r.peer.host)
 }
 
 // reaches reports whether the connection really works.
@@ -74,6 +75,10 @@ func (r *replica) tick() {
 		r.noticesAt = time.Now().Add(time.Duration(r.host.pair.random.Int64N(int64(NoticeTime - Tick))))
 	case time.Now().After(r.noticesAt), r.linked():
 		r.loseConnection()
+	}
+	if binds := r.up && !r.connected && !r.standAlone; binds && r.host.address == 0 {
+		r.trace("cannot bind its address")
+		r.standAlone = true
 	}
 	if r.disk == drbd.Inconsistent && r.reaches() {
 		r.receive()

@@ -1,0 +1,36 @@
+package netlink
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// AddressID returns a number that changes each time this host gets an address, or 0 while nothing can bind to it.
+func AddressID(address netip.Addr) (int64, error) {
+	dump, err := syscall.NetlinkRIB(unix.RTM_GETADDR, unix.AF_UNSPEC)
+	if err != nil {
+		return 0, err
+	}
+	messages, err := syscall.ParseNetlinkMessage(dump)
+	for _, m := range messages {
+		if m.Header.Type != unix.RTM_NEWADDR || len(m.Data) < unix.SizeofIfAddrmsg {
+			continue
+		}
+		flags, attributes := m.Data[2], m.Data[unix.SizeofIfAddrmsg:]
+		local := netlinkAttribute(attributes, unix.IFA_LOCAL)
+		if local == nil { // IPv6 has it only on a point-to-point link
+			local = netlinkAttribute(attributes, unix.IFA_ADDRESS)
+		}
+		times := netlinkAttribute(attributes, unix.IFA_CACHEINFO)
+		usable := flags&unix.IFA_F_TENTATIVE == 0 && len(times) >= unix.SizeofIfaCacheinfo
+		if usable && slices.Equal(local, address.AsSlice()) {
+			created := binary.NativeEndian.Uint32(times[8:]) // in hundredths of a second since the boot
+			return int64(created) + 1, nil
+		}
+	}
+	return 0, err
+}
