@@ -233,7 +233,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o.DiskMover, o.Self.DiskMoves = n.host, n.host.DiskMoves()
 	o.StartGuard, o.LibvirtStatus = startGuard(p), hypervisor.StatusDir
 	o.KeptLocks = n.host.KeptLocks
-	o.Mirrors = &mirror.Keeper{Self: me.ID, System: mirror.Local{Dir: drbd.MarkDir}, Guest: n.host.GuestRuns, Log: b.log}
+	o.Mirrors = &mirror.Keeper{Self: me.ID, System: mirror.Local(), Guest: n.host.GuestRuns, Log: b.log}
 	n.host.UseMirrors(o.Mirrors)
 	o.Links = netlink.Read
 	o.Multipaths = func(ctx context.Context) ([]storage.Multipath, error) {

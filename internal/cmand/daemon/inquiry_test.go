@@ -55,7 +55,7 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 		{"DRBD", slowDevices{dead}, true, rgmanager.Inquired{Finding: rgmanager.FindingBlocks}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			x := Executor{Inquirer: c.methods, Blocks: func(context.Context, string) bool { return c.blocks }}
+			x := Executor{Inquirer: c.methods, Blocks: func(context.Context, string, bool) bool { return c.blocks }}
 			config := &conf.Config{Nodes: []conf.Node{{ID: 2, Fence: make([]conf.FenceMethod, len(c.methods))}}}
 			began := time.Now()
 			got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true}, config)

@@ -45,6 +45,9 @@ func (m *Manager) beginLeave(ev Leaving) {
 			n.Until = m.Now + LongestEvacuation.Milliseconds()
 		}
 		m.startTimer(m.conf.ShutdownTimeout, evacuateTimer, ev.Node)
+		if m.protocol >= featureResyncWait && n.hasReplicas() {
+			m.startTimer(connectTime, connectTimer, ev.Node)
+		}
 	}
 	for _, id := range m.nodesWhere((*node).isMember) {
 		m.note(id, "notice", "Member %d shutting down", ev.Node)
@@ -117,7 +120,7 @@ func (m *Manager) vacate(s *service) {
 		m.limitShutdownWait(id)
 		return
 	}
-	if m.awaitsLogin(s) {
+	if m.awaitsLogin(s) || m.awaitsResync(s) {
 		return
 	}
 	ended := !s.MayRun.Has(id) // maintenance mode has not recovered it
@@ -173,7 +176,8 @@ func (m *Manager) evacuationLimit(n *node) time.Duration {
 // take longer than the shutdown timeout.
 func (m *Manager) evacuates(s *service) bool {
 	migrates := s.Job != nil && s.Job.Kind == migrate && m.node(s.Owner).Policy == conf.ShutdownMigrate
-	return (migrates || m.awaitsLogin(s)) && m.awaitsMigrations() || m.delaysShutdown(s)
+	waits := m.awaitsLogin(s) || m.awaitsResync(s)
+	return (migrates || waits) && m.awaitsMigrations() || m.delaysShutdown(s)
 }
 
 // Evacuations counts the migrations for which a planned stop may have to wait up to LongestEvacuation.

@@ -78,6 +78,7 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	evacuateTimer:  {leaving, released},
 	busyLeaveTimer: {leaving},
 	loginTimer:     {leaving},
+	connectTimer:   {leaving},
 	departTimer:    {ready, leaving},
 	doubtTimer:     {ready},
 	failbackTimer:  {ready},

@@ -9,6 +9,18 @@ import (
 
 var whyMirrorSyncs = reason.Define("mirror-syncs", "DRBD resource {0} is resynchronizing")
 
+// SupportedReplicas returns the part of a report that all members support.
+func (m *Manager) SupportedReplicas(all []cluster.Replica) []cluster.Replica {
+	if m.protocol >= featureReplicaDetails {
+		return all
+	}
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].Suspended, all[i].SyncMinutes = false, 0
+	}
+	return all
+}
+
 // Occupied reports whether an operation on a service is in progress.
 func (m *Manager) Occupied(name string) bool {
 	return m.Services[name] != nil && m.Services[name].Job != nil
@@ -28,9 +40,16 @@ func (m *Manager) mirrorsOf(s *service, reporters cluster.NodeIDs) (all []cluste
 			all[i] = all[i].With(r, id, m.nodeName(id), id == s.Owner)
 		}
 	}
-	// A restarted cmand has yet to report the copy on which the guest runs.
-	ownerIsSilent := s.Owner != 0 && s.State == cluster.Started && !reporters.Has(s.Owner)
-	return slices.DeleteFunc(all, func(o cluster.Mirror) bool { return ownerIsSilent && o.GoodCopies == 0 })
+	// No mirror counts as lost while its good copy may be on a node that has yet to speak. A joining node reports its
+	// replicas before its services.
+	unheard := func(id cluster.NodeID) bool {
+		n := m.node(id)
+		hasNoCopy := n.down() || n.hasReported() && !s.MayRun.Has(id)
+		return !reporters.Has(id) && !hasNoCopy
+	}
+	return slices.DeleteFunc(all, func(o cluster.Mirror) bool {
+		return o.GoodCopies == 0 && o.SuspendedOn == 0 && slices.ContainsFunc(m.nodeIDs(), unheard)
+	})
 }
 
 func (n *node) hasReplicas() bool { return n.isMember() && len(n.Health.Replicas) > 0 }

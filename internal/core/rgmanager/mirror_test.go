@@ -18,18 +18,46 @@ func TestRebootAwaitsResynchronization(t *testing.T) {
 	}
 }
 
-func TestRunningVMHasNoStaleMirrorBeforeItsOwnerReports(t *testing.T) {
+func TestNoMirrorIsStaleBeforeAllNodesHaveSpoken(t *testing.T) {
 	m := large(t, 3, 1)
 	s := m.order[0]
-	report := func(id cluster.NodeID, data cluster.ReplicaData) []cluster.Mirror {
+	other := s.Owner%3 + 1
+	report := func(id cluster.NodeID, data cluster.ReplicaData) {
 		replica := cluster.Replica{Service: s.name, Resource: "web", Data: data, Link: cluster.MirrorDisconnected}
 		m.Step(HealthChanged{Node: id, Health: cluster.NodeHealth{Replicas: []cluster.Replica{replica}}})
-		return m.mirrorsOf(s, m.nodesWhere((*node).hasReplicas))
 	}
-	if got := report(s.Owner%3+1, cluster.ReplicaOutdated); len(got) > 0 {
+	mirrors := func() []cluster.Mirror { return m.mirrorsOf(s, m.nodesWhere((*node).hasReplicas)) }
+	report(other, cluster.ReplicaOutdated)
+	if got := mirrors(); len(got) > 0 {
 		t.Errorf("without the owner's report, the mirrors are %+v", got)
 	}
-	if got := report(s.Owner, cluster.ReplicaCurrent); len(got) != 1 || got[0].GoodCopies != 1 || got[0].Node != s.Owner {
-		t.Errorf("the mirrors are %+v; want one good copy on node %d", got, s.Owner)
+	owner := s.Owner
+	s.Owner, s.MayRun, s.State = 0, nil, cluster.Disabled
+	for state, shown := range map[Lifecycle]int{lost: 0, fencing: 0, joining: 0, ready: 1, down: 1} {
+		m.node(owner).State = state
+		if got := mirrors(); len(got) != shown {
+			t.Errorf("while the silent node is %v, the mirrors of a disabled VM are %+v; want %d", state, got, shown)
+		}
 	}
+	m.node(owner).State = ready
+	report(owner, cluster.ReplicaCurrent)
+	if got := mirrors(); len(got) != 1 || got[0].GoodCopies != 1 || got[0].Node != owner {
+		t.Errorf("the mirrors are %+v; want one good copy on node %d", got, owner)
+	}
+}
+
+func TestOlderMemberDropsReplicaDetails(t *testing.T) {
+	m := members(t, NewestProtocol, "")
+	report := HealthChanged{Node: 1, Health: cluster.NodeHealth{Replicas: []cluster.Replica{{Resource: "web", Suspended: true, SyncMinutes: 3}}}}
+	want := func(when string, kept bool) {
+		if got := m.Health(1).Replicas[0]; got.Suspended != kept || (got.SyncMinutes > 0) != kept {
+			t.Errorf("%s: the report is %+v", when, got)
+		}
+	}
+	m.Step(report)
+	want("with one release", true)
+	m.speak(OldestProtocol)
+	want("after the join", false)
+	m.Step(report)
+	want("after a late report", false)
 }

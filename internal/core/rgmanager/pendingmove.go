@@ -25,6 +25,8 @@ func (m *Manager) pendingMove(s *service, online cluster.NodeIDs) *cluster.Pendi
 		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: reason.New(whyBusy, s.Busy).String()}
 	case m.awaitsLogin(s):
 		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: reason.New(whyAwaitsLogin).String()}
+	case m.awaitsResync(s):
+		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: m.resyncWait(s).String()}
 	case m.node(s.Owner).Drained:
 		return &cluster.PendingMove{Cause: cluster.MoveForDrain, WaitsFor: m.drainDelay(s, online).String()}
 	case s.Home != 0 && s.Home != s.Owner && m.lists(s.Home):

@@ -10,7 +10,9 @@ const (
 
 // The features of protocol 18.
 const (
-	featureStaleReplicas = 18 // with a witness, the intent lists the DRBD replicas of a lost node as stale
+	featureStaleReplicas  = 18 // with a witness, the intent lists the DRBD replicas of a lost node as stale
+	featureReplicaDetails = 18 // the members report suspended I/O, and the rest of a resynchronization
+	featureResyncWait     = 18 // a host shutdown waits for the resynchronization of its VMs
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -29,7 +31,8 @@ func (m *Manager) speak(protocol int) {
 // dropProtocol18 clears the state that protocol 17 cannot represent.
 func (m *Manager) dropProtocol18() {
 	m.StaleReplicas, m.Overridden = nil, false
-	for _, n := range m.allNodes {
-		n.HeedsStale = false
+	for id, n := range m.allNodes {
+		n.HeedsStale, n.Health.Replicas = false, m.SupportedReplicas(n.Health.Replicas)
+		m.stopTimer(connectTimer, id)
 	}
 }

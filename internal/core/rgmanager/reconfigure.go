@@ -49,7 +49,7 @@ func (m *Manager) reconfigure(text string) {
 			m.Services[name] = newService()
 			m.Services[name].suspect(union(unknown, m.Orphans[name].MayRun)...)
 			if c.VM != nil {
-				m.markAdded(m.Services[name])
+				m.Services[name].Added = true
 				m.Services[name].suspect(m.nodesWhere(func(n *node) bool { return n.SelfFenced })...)
 			}
 			delete(m.Orphans, name)

@@ -182,8 +182,14 @@ func (m *Manager) inventoryReported(ev RecordsReported) {
 func (m *Manager) renumber(name string, term uint64, holder cluster.NodeID, obtainable bool) {
 	r := m.VMRecords[name]
 	r.Version.Term, r.Version.Holder, r.Stored, r.Renumbered = term, holder, nil, obtainable
-	r.HolderLacks = false
 	r.Version.Generation++
 	m.VMRecords[name] = r
 	m.do(StoreRecords{Records: []RecordData{{Service: name, Version: r.Version}}})
+}
+
+// numberedAlike reports whether release 0.7, after a holder's rollback, has given old content the number of that
+// holder's next generation. The version that has a holder is then the newer one.
+func numberedAlike(a, b cluster.RecordVersion) bool {
+	sameNumber := a.Term > 0 && a.Term == b.Term && a.Generation == b.Generation && a.Modified == b.Modified
+	return sameNumber && a.Hash != b.Hash && (a.Holder == 0) != (b.Holder == 0)
 }

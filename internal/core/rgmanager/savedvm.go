@@ -26,9 +26,6 @@ type savedImage struct {
 
 func (i savedImage) worthKeeping() bool { return i.On != 0 && i.Memory != cluster.MemoryOutdated }
 
-// markAdded is called when a VM enters cluster.conf. The record of a VM that is added again shows its earlier runs.
-func (m *Manager) markAdded(s *service) { s.Added = true }
-
 // seeksSaved reports whether a job may be the first start of a VM. Unless the VM was just added, each node decides that by
 // its record.
 func (m *Manager) seeksSaved(s *service) bool {

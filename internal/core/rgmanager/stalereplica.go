@@ -18,9 +18,7 @@ type ReplicaStale struct {
 }
 
 func (ReplicaStale) kind() string { return "replica stale" }
-
-// Since returns the protocol version that introduced the event.
-func (ReplicaStale) Since() int { return featureStaleReplicas }
+func (ReplicaStale) Since() int   { return featureStaleReplicas }
 
 func (e ReplicaStale) String() string {
 	return fmt.Sprintf("replica of %s on %d is stale", e.Resource, e.Peer)
@@ -33,9 +31,7 @@ type ReplicaHealed struct {
 }
 
 func (ReplicaHealed) kind() string { return "replica healed" }
-
-// Since returns the protocol version that introduced the event.
-func (ReplicaHealed) Since() int { return featureStaleReplicas }
+func (ReplicaHealed) Since() int   { return featureStaleReplicas }
 
 func (e ReplicaHealed) String() string {
 	return fmt.Sprintf("replica of %s on %d is in sync", e.Resource, e.Entry.Node)

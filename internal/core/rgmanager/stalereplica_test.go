@@ -30,3 +30,19 @@ func TestEntriesSurviveAColdStartOfOneRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAWitnessListsReplicas(t *testing.T) {
+	for device, want := range map[string]bool{
+		`<quorumd device="/srv/witness" witness="1"/>`:                           true,
+		`<quorumd device="/srv/witness" witness="1"/><cman stale_state="warn"/>`: false,
+		`<quorumd label="q"/>`:    false,
+		`<arbiter host="third"/>`: false,
+		`<cman two_node="1" expected_votes="1" stale_state="wait"/>`: false,
+	} {
+		m, err := New(`<cluster name="c" config_version="1">` + device +
+			`<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes></cluster>`)
+		if err != nil || m.ListsStale() != want {
+			t.Errorf("%s: %v; want entries: %t", device, err, want)
+		}
+	}
+}

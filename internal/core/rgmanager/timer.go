@@ -61,6 +61,7 @@ const (
 	doubtTimer       purpose = "doubt"    // pause before the node is asked again about unknown service states
 	evacuateTimer    purpose = "evacuate" // deadline to migrate the VMs off a host that is shutting down
 	loginTimer       purpose = "login"    // loginPause
+	connectTimer     purpose = "connect"  // connectTime
 	manualFenceTimer purpose = "byhand"   // like ringTimer, but after fence_node; owned by node.ManualFence
 	switchTimer      purpose = "switch"   // deadline to confirm a maintenance mode change; owned by state.Switch
 	settleTimer      purpose = "settle"   // pause between queries after a failed migration; owned by the job
@@ -198,6 +199,7 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.retryLocate(w.Node)
 	case evacuateTimer:
 		m.evacuationOver(w.Node)
+	case connectTimer: // Manager.depart follows every event
 	case loginTimer:
 		m.loginPauseOver(w.Node)
 	case failbackTimer:

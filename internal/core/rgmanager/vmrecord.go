@@ -27,7 +27,7 @@ type vmRecord struct {
 	CreatedIn string `json:",omitempty"`
 	// Late is set from the resending of the record until all members have stored it. See Manager.stampLateRecord.
 	Late bool `json:",omitempty"`
-	// HolderHad and HolderLacks are left from release 0.7. See recordleftover15.go.
+	// HolderHad and HolderLacks are never set. They are part of the recording of protocol 17.
 	HolderHad   uint64 `json:",omitempty"`
 	HolderLacks bool   `json:",omitempty"`
 }
@@ -285,9 +285,6 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 			}
 			m.stampLateRecord(name)
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
-		m.supersedeHolder(name)
 	}
 	if len(ev.Sent) > 0 {
 		m.markLate(ev.Sent)

@@ -2,6 +2,7 @@ package drbd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
@@ -31,6 +32,8 @@ type Resource struct {
 	// Missing lists the lines without which a replica can silently become old.
 	Missing      []string
 	TwoPrimaries bool
+	// Undefined is set for a resource that is up, although no file defines it for this host. See WithUndefined.
+	Undefined bool
 }
 
 // Host is one node's part of a resource.
@@ -47,7 +50,8 @@ type Host struct {
 type Volume struct {
 	Number string `xml:"vnr,attr"`
 	Device struct {
-		Minor int `xml:"minor,attr"`
+		Minor int    `xml:"minor,attr"`
+		Name  string `xml:",chardata"` // such as /dev/drbd_web; udev creates it only while the resource is up
 	} `xml:"device"`
 	Disk string `xml:"disk"`
 }
@@ -62,7 +66,7 @@ func (r Resource) File() string { return r.Place[:max(0, strings.LastIndex(r.Pla
 func (r Resource) Has(path string) bool {
 	byName := "/dev/drbd/by-res/" + r.Name
 	return slices.ContainsFunc(r.Self.Volumes, func(v Volume) bool {
-		return slices.Contains([]string{v.Path(), byName, byName + "/" + v.Number, "/dev/drbd/by-disk" + strings.TrimPrefix(v.Disk, "/dev")}, path)
+		return slices.Contains([]string{v.Path(), cmp.Or(v.Device.Name, v.Path()), byName, byName + "/" + v.Number, "/dev/drbd/by-disk" + strings.TrimPrefix(v.Disk, "/dev")}, path)
 	})
 }
 
@@ -79,6 +83,26 @@ func ReadConfig(ctx context.Context) ([]Resource, error) {
 		all[i].Generated = bytes.HasPrefix(file, []byte(Header))
 	}
 	return all, err
+}
+
+// WithUndefined returns the resources, and those that only the kernel has, as after a change of the host name. It
+// leaves out a Primary that cmand has not promoted, because the administrator runs that by other means.
+func WithUndefined(defined []Resource, devices []Device) []Resource {
+	all := slices.DeleteFunc(slices.Clone(defined), func(r Resource) bool {
+		return len(r.Self.Volumes) == 0 && StateOf(devices, r.Name).Up
+	})
+	for _, d := range devices {
+		i := slices.IndexFunc(all, func(r Resource) bool { return r.Name == d.Resource })
+		if byHand := d.IsPrimary() && (d.Mark == nil || !d.Mark.Promoted); i < 0 && !byHand {
+			i, all = len(all), append(all, Resource{Name: d.Resource, Undefined: true})
+		}
+		if i >= 0 && all[i].Undefined {
+			var v Volume
+			v.Device.Minor = int(number(strings.TrimPrefix(d.Path, "/dev/drbd")))
+			all[i].Self.Volumes = append(all[i].Self.Volumes, v)
+		}
+	}
+	return all
 }
 
 // secretOption is removed before parsing, so that no error can quote it.
@@ -138,8 +162,11 @@ var (
 	twoPrimaries = regexp.MustCompile(`(?m)^\s*allow-two-primaries\s+yes;`)
 )
 
-// ReadSettings returns the settings of the resources that are up, by name.
+// ReadSettings returns the settings of the resources that are up, by name. It loads the kernel module.
 func ReadSettings(ctx context.Context) (map[string]Settings, error) {
+	if err := Load(ctx); err != nil {
+		return nil, err
+	}
 	text, err := drbdsetup(ctx, "show", "all")
 	return parseSettings(text), err
 }

@@ -10,7 +10,7 @@ import (
 
 const dump = `<config file="/etc/drbd.conf"><common><section name="net">%s</section></common>
 <resource name="web" conf-file-line="/etc/drbd.d/web.res:2">
-<host name="a"><volume vnr="0"><device minor="3">/dev/drbd3</device><disk>/dev/vms/web</disk></volume><address port="7790">192.0.2.1</address></host>
+<host name="a"><volume vnr="0"><device minor="3">/dev/drbd_web</device><disk>/dev/vms/web</disk></volume><address port="7790">192.0.2.1</address></host>
 <host name="b"><volume vnr="0"><device minor="4">/dev/drbd4</device><disk>/dev/sdb</disk></volume><address port="7790">192.0.2.2</address></host>
 <section name="net"><option name="shared-secret" value="top&secret"/>
 %s</section></resource></config>`
@@ -38,11 +38,26 @@ func TestParseConfig(t *testing.T) {
 		if err != nil || len(all) != 1 || len(all[0].Missing) != missing {
 			t.Fatalf("seed %d: got %+v, %v; want %d missing lines", seed, all, err, missing)
 		}
-		if r := all[0]; !r.Has("/dev/drbd3") || r.Has("/dev/drbd4") || !r.Has("/dev/drbd/by-disk/vms/web") || r.File() != "/etc/drbd.d/web.res" || r.Peers[0].Address.Port != 7790 {
+		if r := all[0]; !r.Has("/dev/drbd3") || !r.Has("/dev/drbd_web") || r.Self.Address.IP != "192.0.2.1" || r.Has("") || r.Has("/dev/drbd4") || !r.Has("/dev/drbd/by-disk/vms/web") || r.File() != "/etc/drbd.d/web.res" || r.Peers[0].Address.Port != 7790 {
 			t.Fatalf("seed %d: got %+v", seed, r)
 		}
 		if _, err := ParseConfig(text[:random.IntN(len(text))], "a"); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Fatalf("seed %d: a truncated text gives the error %v", seed, err)
+		}
+	}
+}
+
+func TestWithUndefined(t *testing.T) {
+	devices := []Device{{Resource: "web", Path: "/dev/drbd3"}, {Resource: "fileless", Path: "/dev/drbd7"}, {Resource: "fileless", Path: "/dev/drbd8"},
+		{Resource: "by-hand", Path: "/dev/drbd9", Role: primary}}
+	for self, undefined := range map[string]bool{"a": false, "a.example.com": true} {
+		defined, err := ParseConfig(fmt.Sprintf(dump, "", ""), self)
+		all := WithUndefined(defined, devices)
+		if err != nil || len(all) != 2 || all[0].Undefined != undefined || !all[0].Has("/dev/drbd3") || !all[1].Undefined || !all[1].Has("/dev/drbd8") {
+			t.Errorf("on %s, the resources are %+v, %v", self, all, err)
+		}
+		if all = WithUndefined(defined, nil); len(all) != 1 || all[0].Undefined {
+			t.Errorf("on %s, the resources that are down are %+v", self, all)
 		}
 	}
 }

@@ -23,10 +23,10 @@ type Mark struct {
 	Unsettled bool `json:",omitempty"`
 	// Unbound means that the replication address has been missing, after which DRBD stops connecting.
 	Unbound bool `json:",omitempty"`
-	// Address is the netlink.AddressID of the replication address. Parked means that DRBD was StandAlone for another
-	// reason at that reading, such as drbdadm disconnect or a split brain.
-	Address int64 `json:",omitempty"`
-	Parked  bool  `json:",omitempty"`
+	// Address is the netlink.AddressID of the replication address, and Steady means that the previous reading had the
+	// same. Parked means that DRBD was StandAlone for another reason, such as drbdadm disconnect or a split brain.
+	Address        int64 `json:",omitempty"`
+	Steady, Parked bool  `json:",omitempty"`
 	// Objection is why cmand would refuse a promotion that DRBD allows.
 	Objection string `json:",omitempty"`
 }

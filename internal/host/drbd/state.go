@@ -28,14 +28,15 @@ type State struct {
 	StandAlone             bool     // DRBD does not try to connect
 	Disk, PeerDisk         string   // the worst of all volumes
 	Current                []string // the devices that are UpToDate
-	Syncing                bool
+	Syncing, SyncPaused    bool
+	Missing                int64    // the data that only one node has, in KiB
 	Percent                int      // of the data that both nodes have, while Syncing
 	Activity               Activity // of the volumes that have pending requests
 }
 
 // StateOf returns the state of one resource.
 func StateOf(devices []Device, resource string) (s State) {
-	var size, missing int64
+	var size int64
 	for _, d := range devices {
 		if d.Resource != resource {
 			continue
@@ -51,16 +52,17 @@ func StateOf(devices []Device, resource string) (s State) {
 		s.Connected = s.Connected && p.Replication != "Off" // the handshake can still fail
 		s.Disk, s.PeerDisk = worse(s.Disk, d.Disk), worse(s.PeerDisk, cmp.Or(p.Disk, Unknown))
 		s.Syncing = s.Syncing || strings.Contains(p.Replication, "Sync") || strings.HasPrefix(p.Replication, "WFBitMap")
+		s.SyncPaused = s.SyncPaused || strings.HasPrefix(p.Replication, "PausedSync")
 		if d.Disk == UpToDate {
 			s.Current = append(s.Current, d.Path)
 		}
 		if d.Activity.Pending {
 			s.Activity = Activity{true, s.Activity.Completed + d.Activity.Completed}
 		}
-		size, missing = size+d.Size, missing+p.OutOfSync
+		size, s.Missing = size+d.Size, s.Missing+p.OutOfSync
 	}
-	if s.Syncing && size > missing {
-		s.Percent = min(99, int(100*(size-missing)/size))
+	if s.Syncing && size > s.Missing {
+		s.Percent = min(99, int(100*(size-s.Missing)/size))
 	}
 	return s
 }

@@ -38,6 +38,7 @@ type Options struct {
 	Multipaths  func(context.Context) ([]storage.Multipath, error) // may be nil
 	Links       func() (netlink.Links, error)                      // may be nil
 	Resized     func(ctx context.Context, service string)          // called when a device of a service has a new size; may be nil
+	HasReplicas bool                                               // SetReplicas will be called
 	Log         *slog.Logger
 }
 
@@ -47,13 +48,15 @@ const firstRoundWait = 10 * time.Second
 
 // Monitor keeps this node's health report current. Its methods are safe for concurrent use.
 type Monitor struct {
-	o           Options
-	wake        chan struct{} // signaled when a check is due
-	submitting  chan struct{} // a lock that keeps an older report from overtaking a newer one
-	configuring chan struct{} // a lock that keeps an older configuration from overtaking a newer one
-	firstRound  chan struct{} // closed when all VMs and their needs have a first result
-	lifetime    context.Context
-	stop        func()
+	o             Options
+	wake          chan struct{}   // signaled when a check is due
+	submitting    chan struct{}   // a lock that keeps an older report from overtaking a newer one
+	configuring   chan struct{}   // a lock that keeps an older configuration from overtaking a newer one
+	firstRound    chan struct{}   // closed when all VMs and their needs have a first result
+	firstReplicas context.Context // ends with the first call of SetReplicas
+	replicasSet   func()
+	lifetime      context.Context
+	stop          func()
 
 	mu       sync.Mutex
 	conf     *conf.Config
@@ -80,6 +83,7 @@ func New(o Options) *Monitor {
 		configuring: make(chan struct{}, 1), stopFenceQuery: func() {},
 		conf: &conf.Config{}, vms: map[string]*vm{}, needs: map[cluster.Need]*need{}, due: map[string]bool{}}
 	m.lifetime, m.stop = context.WithCancel(context.Background())
+	m.firstReplicas, m.replicasSet = context.WithCancel(context.Background())
 	return m
 }
 
@@ -112,7 +116,12 @@ func (m *Monitor) SetRivals(ctx context.Context, rivals map[string][]string) {
 }
 
 // AwaitFirst returns when the first results have been submitted, or after firstRoundWait.
-func (m *Monitor) AwaitFirst(ctx context.Context) { sleep(ctx, firstRoundWait, m.firstRound) }
+func (m *Monitor) AwaitFirst(ctx context.Context) {
+	deadline := time.Now().Add(firstRoundWait)
+	if sleep(ctx, firstRoundWait, m.firstRound) && m.o.HasReplicas {
+		sleep(ctx, time.Until(deadline), m.firstReplicas.Done())
+	}
+}
 
 // update runs a function that modifies the results of probes and checks, and then submits the node's health
 // report if it has changed.

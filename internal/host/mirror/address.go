@@ -9,14 +9,13 @@ import (
 // systemd-networkd and NetworkManager remove an address with the carrier of its link. DRBD then stops connecting for
 // good, and drbdadm refuses each command that involves the network. The Keeper treats that as a broken link.
 
-// followAddress returns the mark after a reading of the address, which must follow that of DRBD. `steady` is set if the
-// host has had the address since the previous reading.
-func followAddress(m drbd.Mark, id int64, s drbd.State) (_ drbd.Mark, steady bool) {
-	steady = id != 0 && id == m.Address
-	wasMissing := id == 0 || m.Address != 0 && !steady
+// followAddress returns the mark after a reading of the address, which must follow that of DRBD.
+func followAddress(m drbd.Mark, id int64, s drbd.State) drbd.Mark {
+	m.Steady = id != 0 && id == m.Address
+	wasMissing := id == 0 || m.Address != 0 && !m.Steady
 	m.Unbound = m.Unbound || wasMissing && !m.Parked
 	m.Address, m.Parked = id, s.StandAlone && !m.Unbound && !m.Unsettled
-	return m, steady
+	return m
 }
 
 func (k *Keeper) addressID(r *resource) int64 {

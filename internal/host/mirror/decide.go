@@ -59,8 +59,6 @@ type facts struct {
 	claim   Claim // of that use
 	owner   bool  // the cluster has one of its VMs on this node
 	busy    bool  // the cluster is starting, stopping or moving one of its VMs
-	// addressed is set if this node has had its replication address for a whole round.
-	addressed bool
 	// rival is set if the peer reports its own copy as current.
 	rival bool
 }
@@ -113,22 +111,6 @@ func (f facts) link() cluster.MirrorState {
 		return cluster.MirrorStandAlone
 	}
 	return cluster.MirrorDisconnected
-}
-
-// hangTime is the kernel's default timeout of a disk command. DRBD itself waits for its disk without a limit.
-const hangTime = 30 * time.Second
-
-// diskWatch notices a local disk that completes no request. That only raises an alarm.
-type diskWatch struct {
-	seen  drbd.Activity
-	since time.Time
-}
-
-func (w diskWatch) next(s drbd.State, now time.Time) (_ diskWatch, hung bool) {
-	if waits := s.Activity.Pending && s.Activity == w.seen && !s.Suspended; !waits {
-		w = diskWatch{s.Activity, now}
-	}
-	return w, now.Sub(w.since) >= hangTime
 }
 
 // absence is what a node may have missed of its peer.
@@ -243,7 +225,7 @@ func (f facts) upkeep() step {
 	case f.Primary && f.PeerPrimary:
 	case f.Unsettled:
 		return settle
-	case f.Unbound && f.addressed:
+	case f.Unbound && f.Steady:
 		return reconnect
 	}
 	return nothing
@@ -274,6 +256,8 @@ func peerOf(r drbd.Resource, c *conf.Config, self cluster.NodeID) cluster.NodeID
 // misconfiguration returns why a resource is never promoted, as the rest of a sentence about it, or "".
 func misconfiguration(r drbd.Resource, running drbd.Settings, peer cluster.NodeID) string {
 	switch {
+	case r.Undefined:
+		return "is up, but no file in " + drbd.ConfigDir + " has an 'on' section of it that matches this node's uname -n"
 	case len(r.Missing) > 0:
 		return fmt.Sprintf("lacks '%s' in %s; add that on both nodes, and run drbdadm adjust %s", strings.Join(r.Missing, " "), r.Place, r.Name)
 	case running.Unsafe:

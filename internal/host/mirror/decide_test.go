@@ -21,7 +21,7 @@ func given(t *testing.T, text string) (f facts) {
 		f.Current = []string{"/dev/drbd0"}
 	}
 	flags := map[string]*bool{"suspended": &f.Suspended, "standalone": &f.StandAlone, "promoted": &f.Promoted, "unsettled": &f.Unsettled,
-		"doubted": &f.doubted, "used": &f.used, "owner": &f.owner, "busy": &f.busy, "rival": &f.rival, "unbound": &f.Unbound, "addressed": &f.addressed}
+		"doubted": &f.doubted, "used": &f.used, "owner": &f.owner, "busy": &f.busy, "rival": &f.rival, "unbound": &f.Unbound, "addressed": &f.Steady}
 	for _, word := range words[2:] {
 		switch {
 		case flags[word] != nil:
@@ -256,6 +256,30 @@ func TestDiskWatch(t *testing.T) {
 			if hung != (c.hangs && second >= 30) {
 				t.Fatalf("%s: hung = %t after %d s", name, hung, second)
 			}
+		}
+	}
+}
+
+func TestSyncWatch(t *testing.T) {
+	const gib = 1 << 20
+	for name, c := range map[string]struct {
+		perSecond int64 // in KiB
+		paused    bool
+		minutes   int // after one minute
+	}{
+		"fast":    {perSecond: 100 << 10, minutes: 17},
+		"stalled": {minutes: 100 * gib},
+		"paused":  {paused: true},
+	} {
+		var w syncWatch
+		for second := range int64(61) {
+			w = w.next(drbd.State{Syncing: true, SyncPaused: c.paused, Missing: 100*gib - second*c.perSecond}, time.Unix(second, 0))
+			if second < 30 && w.minutes != 0 {
+				t.Fatalf("%s: there is an estimate after %d s", name, second)
+			}
+		}
+		if w.minutes != c.minutes {
+			t.Errorf("%s: %d minutes remain; want %d", name, w.minutes, c.minutes)
 		}
 	}
 }

@@ -50,17 +50,17 @@ func TestOnlyALaterReadingEndsThePeersEntry(t *testing.T) {
 
 // Release 0.10 keeps its trust in the file .present, and ignores the list of stale replicas.
 func TestTrustAcrossReleases(t *testing.T) {
-	l := Local{Dir: t.TempDir()}
-	older := filepath.Join(l.Dir, ".present")
+	d := trustDir(t.TempDir())
+	older := filepath.Join(string(d), ".present")
 	if err := os.WriteFile(older, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if got := l.Trust(); got.At.IsZero() || got.Listable {
+	if got := d.read(); got.At.IsZero() || got.Listable {
 		t.Errorf("after an upgrade, the trust is %+v", got)
 	}
 	for _, want := range []Trust{{time.Now(), true}, {}, {time.Now(), false}, {time.Now(), true}, {time.Now(), false}, {}} {
-		l.SetTrust(want)
-		if got := l.Trust(); got.At.IsZero() != want.At.IsZero() || got.Listable != want.Listable {
+		d.write(want)
+		if got := d.read(); got.At.IsZero() != want.At.IsZero() || got.Listable != want.Listable {
 			t.Errorf("the trust is %+v; want %+v", got, want)
 		}
 		if _, err := os.Stat(older); (err == nil) != (!want.At.IsZero() && !want.Listable) {

@@ -45,10 +45,11 @@ func (k *Keeper) FencePeer(ctx context.Context, name string) (Verdict, error) {
 			isOpen = k.demoteUnused(ctx, r) != nil
 			continue
 		case listPeer:
-			if k.listPeer(ctx, r, f) {
+			since, refusal = time.Now(), nil
+			if err := k.listPeer(ctx, r, peer, f); err == nil {
+				k.Log.Warn("the lost node's DRBD replica is recorded as stale; continuing with one copy", "resource", name)
 				return PeerOutdated, nil
 			}
-			since, refusal = time.Now(), nil
 			continue
 		case await:
 			since, refusal = time.Now(), nil
@@ -86,22 +87,18 @@ func (k *Keeper) demoteUnused(ctx context.Context, r *resource) error {
 	})
 }
 
-// listPeer reports whether the peer's replica is durably listed as stale. Otherwise it waits a moment. A node without
-// quorum does not hasten the fencing, because its next attempt can make that unnecessary.
-func (k *Keeper) listPeer(ctx context.Context, r *resource, f facts) bool {
+// listPeer lists the peer's replica as stale, and waits a moment if that fails. A node without quorum does not hasten the
+// fencing, because its next attempt can make that unnecessary.
+func (k *Keeper) listPeer(ctx context.Context, r *resource, peer cluster.NodeID, f facts) error {
 	if !f.present {
-		_ = wait.Sleep(ctx, pause) // the next look fails if ctx has ended
-		return false
+		return errors.Join(errors.New("no quorum"), wait.Sleep(ctx, pause))
 	}
-	peer := k.read(r).peer
 	err := k.Cluster.ListStale(ctx, peer, r.name)
 	if err != nil {
 		k.Log.Warn("cannot record that the lost node's DRBD replica is stale", "resource", r.name, "err", err)
 		k.awaitDown(ctx, peer, f)
-		return false
 	}
-	k.Log.Warn("the lost node's DRBD replica is recorded as stale; continuing with one copy", "resource", r.name)
-	return true
+	return err
 }
 
 // awaitDown waits a moment. Only a node whose data could replace the peer's hastens the fencing.

@@ -110,12 +110,12 @@ type record struct {
 	holds          int  // the starts and disk moves that have not opened the device yet
 	opened         bool // the connection may allow two Primaries
 	// raised is set once the resource has been up. If an administrator then takes it down, only a start brings it up.
-	raised    bool
-	raiseAt   time.Time // of the next attempt
-	tending   bool
-	disk      diskWatch
-	addressed bool   // see facts
-	failure   string // the last one that was logged
+	raised  bool
+	raiseAt time.Time // of the next attempt
+	tending bool
+	disk    diskWatch
+	sync    syncWatch
+	failure string // the last one that was logged
 }
 
 func (k *Keeper) read(r *resource) record {
@@ -165,11 +165,9 @@ func (k *Keeper) factsOf(ctx context.Context, r *resource, devices []drbd.Device
 	now := k.read(r)
 	v := k.Cluster.View(ctx, now.peer, now.vms)
 	f := facts{State: drbd.StateOf(devices, r.name), Mark: now.mark, peer: v.Peer, doubted: now.doubted, used: now.holds > 0, owner: v.Owner, busy: v.Busy}
-	f.addressed = now.addressed
 	f.present, f.mayListPeer, f.entry = v.Present, v.MayListPeer, v.Stale[r.name]
-	if listed := f.entry.Node == k.Self && f.entry != now.healed; listed {
-		f.doubted = true
-	}
+	listed := f.entry.Node == k.Self && f.entry != now.healed
+	f.doubted = f.doubted || listed
 	f.rival = slices.ContainsFunc(v.PeerReplicas, func(o cluster.Replica) bool { return o.Resource == r.name && o.Data == cluster.ReplicaCurrent })
 	for _, vm := range now.vms {
 		if runs, handover := k.Guest(vm); runs {
@@ -201,7 +199,8 @@ func (r *resource) locked(ctx context.Context, do func() error) error {
 }
 
 func (k *Keeper) admin(ctx context.Context, r *resource, args ...string) error {
-	return k.System.Admin(ctx, append(args, r.name)...)
+	_, err := k.System.Admin(ctx, append(args, r.name)...)
+	return err
 }
 
 // each runs an operation on several resources at once.

@@ -34,7 +34,8 @@ func (f *files) refresh(ctx context.Context, system System, force bool) bool {
 	f.stamp, f.at = stamp, time.Now()
 	resources, err := system.Config(ctx)
 	if f.err = err; err == nil {
-		f.resources = resources
+		devices, _ := system.Devices(ctx) // the round reports the error
+		f.resources = drbd.WithUndefined(resources, devices)
 	}
 	if f.err == nil && len(resources) > 0 {
 		f.settings, f.err = system.Settings(ctx)

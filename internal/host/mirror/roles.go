@@ -127,8 +127,7 @@ func (k *Keeper) makePrimary(ctx context.Context, r *resource, before facts) err
 	}
 	after, err := k.look(ctx, r)
 	if after.InSync() {
-		k.update(r, func() { r.healed = before.entry })
-		k.Cluster.Unlist(ctx, r.name, before.entry)
+		k.update(r, func() { r.healed = before.entry }) // the next round has it removed
 	}
 	return err
 }

@@ -21,11 +21,11 @@ const (
 // Run brings the resources up, cleans up after interrupted operations, and reports the replicas, until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	var reported []cluster.Replica
-	for failure := ""; ctx.Err() == nil; _ = wait.Sleep(ctx, roundInterval) {
+	for failure, first := "", true; ctx.Err() == nil; _ = wait.Sleep(ctx, roundInterval) {
 		unreadable := k.load(ctx, false)
 		replicas, err := k.round(ctx)
-		if err == nil && !slices.Equal(replicas, reported) {
-			reported = replicas
+		if first || err == nil && !slices.Equal(replicas, reported) { // a joining node waits for the first report
+			reported, first = replicas, false
 			k.Cluster.Report(ctx, replicas)
 		}
 		if err = cmp.Or(unreadable, err); isNew(&failure, err) && ctx.Err() == nil {
@@ -55,8 +55,8 @@ func (k *Keeper) round(ctx context.Context) (replicas []cluster.Replica, _ error
 		k.followEntry(ctx, r, f)
 		address := k.addressID(r)
 		k.update(r, func() {
-			r.mark, r.addressed = followAddress(r.mark, address, f.State)
-			f.Mark, f.addressed = r.mark, r.addressed
+			r.mark = followAddress(r.mark, address, f.State)
+			f.Mark = r.mark
 			r.raised = r.raised || f.Up && (r.raiseAt.IsZero() || f.Connected)
 			r.mark.Promoted = r.mark.Promoted || f.Primary && f.claim == OwnsGuest
 			raise := !r.raised && time.Now().After(r.raiseAt)
@@ -90,7 +90,9 @@ func (k *Keeper) followEntry(ctx context.Context, r *resource, f facts) {
 
 // report returns the state of this node's replica. The caller holds Keeper.mu.
 func (r *resource) report(f facts) cluster.Replica {
-	replica := cluster.Replica{Resource: r.name, Data: f.data(), Link: f.link(), Percent: f.Percent}
+	replica := cluster.Replica{Resource: r.name, Data: f.data(), Link: f.link(), Percent: f.Percent, Suspended: f.Suspended && f.used}
+	r.sync = r.sync.next(f.State, time.Now())
+	replica.SyncMinutes = r.sync.minutes
 	watch, hung := r.disk.next(f.State, time.Now())
 	r.disk = watch
 	switch {
@@ -118,7 +120,7 @@ func (k *Keeper) tend(ctx context.Context, r *resource, raise bool) {
 			then = Overrule
 		case next == reconnect:
 			err := k.settle(ctx, r, f)
-			k.update(r, func() { r.mark.Unbound = err != nil || !r.addressed })
+			k.update(r, func() { r.mark.Unbound = err != nil || !r.mark.Steady })
 			return err
 		case next == settle:
 			err := k.settle(ctx, r, f)
@@ -150,7 +152,7 @@ func (k *Keeper) tend(ctx context.Context, r *resource, raise bool) {
 }
 
 func (k *Keeper) isWritten(r *resource) bool {
-	return slices.ContainsFunc(k.read(r).config.Self.Volumes, func(v drbd.Volume) bool { return k.System.IsWritten(v.Path()) })
+	return slices.ContainsFunc(k.read(r).config.Self.Volumes, func(v drbd.Volume) bool { return k.System.Unwritten(v.Path()) != nil })
 }
 
 // raise brings a resource up. Unlike drbdadm up, it also completes a failed attempt.

@@ -100,7 +100,8 @@ func TestReturningHostLosesNoGuest(t *testing.T) {
 		"twice":                  "0 freeze 2; 15 thaw 2; 25 freeze 1; 15 thaw 1",
 	} {
 		t.Run(name, func(t *testing.T) {
-			onSite(t, 3, 40, webAndDB, func(s site) {
+			onSite(t, 1, 40, webAndDB, func(s site) {
+				s.DRBD.NoticeLate() // so that corosync is first
 				s.play(schedule)
 				s.awaitRepair()
 				s.wantNoRestart(s.VMs...)
@@ -113,27 +114,26 @@ func TestReturningHostLosesNoGuest(t *testing.T) {
 // stopped where node 1 would otherwise outdate that replica.
 func TestStaleReplicaIsNotUsed(t *testing.T) {
 	const cutOff, hung = "0 isolate 2; 15 ", "0 freeze 2; 0 cable-out 2; 15 "
-	for name, c := range map[string]struct {
-		schedule string
-		seeds    uint64
-	}{
-		"it returns later":                {cutOff + "cut 1; 1 rejoin 2; 0 cable-in 2", 1},
-		"it is overridden":                {cutOff + "cut 1; 1 rejoin 2; 5 expected 2", 1},
-		"it is overridden, and restarts":  {cutOff + "cut 1; 1 rejoin 2; 5 expected 2; 5 restart 2", 1},
-		"it has returned":                 {cutOff + "stop-web 1; 5 rejoin 2; 20 cut 1", 1},
-		"it has returned, and restarts":   {cutOff + "stop-web 1; 5 rejoin 2; 20 restart 2; 10 cut 1", 1},
-		"it returns during the resync":    {cutOff + "rejoin 2; 0 cable-in 2; 30 cut 1", 1},
-		"it wakes later":                  {hung + "cut 1; 0 thaw 2; 4 expected 2", 3},
-		"it has woken":                    {hung + "stop-web 1; 5 thaw 2; 20 cut 1", 4},
-		"it returns with release 0.10":    {cutOff + "stop-web 1; 2 downgrade 2; 2 rejoin 2; 20 cut 1", 1},
-		"it returns, and is rolled back":  {cutOff + "stop-web 1; 5 rejoin 2; 10 downgrade 2; 20 cut 1", 1},
-		"it wakes beside release 0.10":    {hung + "stop-web 1; 2 downgrade 1; 2 thaw 2; 20 cut 1", 2},
-		"the peer's override is outlived": {cutOff + "stop-web 1; 3 cord 1; 1 rejoin 2; 5 expected 2; 10 up 1; 20 restart 2; 10 cut 1", 1},
+	for name, schedule := range map[string]string{
+		"it returns later":                cutOff + "cut 1; 1 rejoin 2; 0 cable-in 2",
+		"it is overridden":                cutOff + "cut 1; 1 rejoin 2; 5 expected 2",
+		"it is overridden, and restarts":  cutOff + "cut 1; 1 rejoin 2; 5 expected 2; 5 restart 2",
+		"it has returned":                 cutOff + "stop-web 1; 5 rejoin 2; 20 cut 1",
+		"it has returned, and restarts":   cutOff + "stop-web 1; 5 rejoin 2; 20 restart 2; 10 cut 1",
+		"it returns to a restarted peer":  cutOff + "stop-web 1; 3 restart 1; 10 rejoin 2; 20 cut 1",
+		"it returns during the resync":    cutOff + "rejoin 2; 0 cable-in 2; 30 cut 1",
+		"it wakes later":                  hung + "cut 1; 0 thaw 2; 4 expected 2",
+		"it has woken":                    hung + "stop-web 1; 5 thaw 2; 20 cut 1",
+		"it returns with release 0.10":    cutOff + "stop-web 1; 2 downgrade 2; 2 rejoin 2; 20 cut 1",
+		"it returns, and is rolled back":  cutOff + "stop-web 1; 5 rejoin 2; 10 downgrade 2; 20 cut 1",
+		"it wakes beside release 0.10":    hung + "stop-web 1; 2 downgrade 1; 2 thaw 2; 20 cut 1",
+		"its override outlasts the entry": cutOff + "stop-web 1; 3 cord 1; 1 rejoin 2; 5 expected 2; 10 up 1; 20 restart 2; 10 cut 1",
 	} {
 		t.Run(name, func(t *testing.T) {
-			onSite(t, c.seeds, 180, webAndDB, func(s site) {
+			onSite(t, 1, 180, webAndDB, func(s site) {
+				s.DRBD.NoticeLate()
 				s.DRBD.SetSyncTime(time.Minute)
-				s.play(c.schedule + "; 40 start-web 2")
+				s.play(schedule + "; 40 start-web 2")
 				if !s.DRBD.Lags(2, "web") {
 					s.DRBD.Fail("the replica of node 2 lacks no write")
 				}
@@ -162,18 +162,18 @@ func TestGuestsWaitWithoutAnEntry(t *testing.T) {
 	}
 }
 
-// The witness hangs after it has given node 1 its vote. With some seeds, DRBD notices the loss only afterwards.
+// The witness hangs after it has given node 1 its vote, and before DRBD has noticed the loss.
 func TestEntryMustReachTheWitness(t *testing.T) {
-	waited := false
-	onSite(t, 4, 180, webAndDB, func(s site) {
-		s.play("0 isolate 2; 5 witness-hangs 1; 25 restart 2")
-		waited = waited || s.DRBD.Host(1).State("web").Suspended
+	onSite(t, 1, 180, webAndDB, func(s site) {
+		s.DRBD.NoticeLate()
+		s.play("0 isolate 2; 6 witness-hangs 1")
+		s.wantNoWrites("web", 25*time.Second)
+		if !s.status(1).Quorate {
+			s.DRBD.Fail("node 1 has no quorum")
+		}
 		s.play("0 cut 1; 1 witness-works 1; 0 rejoin 2; 100 up 1")
 		s.awaitRepair()
 	})
-	if !waited {
-		t.Error("web has never waited for the witness")
-	}
 }
 
 func TestHealedMirrorFailsOver(t *testing.T) {

@@ -43,6 +43,7 @@ const (
 	StoragePath     Code = "storage_path"
 	MirrorDegraded  Code = "mirror_degraded"
 	MirrorStale     Code = "mirror_stale"
+	MirrorSuspended Code = "mirror_suspended"
 	Unprotected     Code = "unprotected"
 	LinkDown        Code = "link_down"
 	NodeFlapping    Code = "node_flapping"
@@ -128,6 +129,7 @@ var Kinds = []Kind{
 	{StoragePath, Warning, defectDelay, lasting, "Repair the path before the next one fails.", "ssh SUBJECT multipath -ll", ofReport},
 	{MirrorDegraded, Warning, joinDelay, lasting, "Start the other node, or repair the replication link. Until then, the VM cannot fail over.", "", ofCluster},
 	{MirrorStale, Critical, IncidentDelay, lasting, "Start the other node, or repair the replication link. The VM then starts by itself.", "", ofCluster},
+	{MirrorSuspended, Critical, IncidentDelay, lasting, "Repair the replication link, or start the other node. Do not run drbdadm resume-io, which can cause a split brain.", "", ofCluster},
 	{Unprotected, Warning, 3 * bootDelay, lasting, "Fix the cause before that node fails.", "", ofReport},
 	{NodeFlapping, Warning, 0, lasting, "Check its cable, its switch port and its load. No guest starts or moves while it is lost.", "ssh SUBJECT journalctl -k -g Link", ofCluster},
 	{LinkDown, Warning, IncidentDelay, transient, "Repair the link while the cluster uses the others.", "corosync-cfgtool -s", ofNode},

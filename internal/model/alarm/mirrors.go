@@ -21,13 +21,16 @@ func (l *lister) mirrors() {
 		s := &l.Services[i]
 		for _, m := range s.Mirrors {
 			status := "drbdadm status " + cluster.ShellWord(m.Resource)
+			if m.SuspendedOn != 0 {
+				l.suspendedMirror(s, m, status)
+			}
 			switch {
 			case m.State == cluster.MirrorDiskHung:
 				a := l.addService(MirrorDegraded, s.Name, s.Name+" may be unable to write: "+m.Problem)
 				a.Action, a.Command = "See dmesg on that node. DRBD continues with the other copy when the kernel reports an I/O error.", status
 			case m.Problem != "":
 				l.addService(MirrorDegraded, s.Name, s.Name+" is not protected: "+m.Problem).Action = "Correct the configuration of DRBD."
-			case m.GoodCopies == 0:
+			case m.GoodCopies == 0 && m.SuspendedOn == 0:
 				l.staleMirror(s, m, status)
 			case m.GoodCopies == 1:
 				a := l.addService(MirrorDegraded, s.Name, s.Name+" has only one good copy, on "+l.nodeName(m.Node)+": "+m.Describe())
@@ -38,10 +41,26 @@ func (l *lister) mirrors() {
 	}
 }
 
+func (l *lister) suspendedMirror(s *cluster.Service, m cluster.Mirror, status string) {
+	fact := s.Name + " cannot use its disk: DRBD resource " + m.Resource + " has suspended I/O on " + l.nodeName(m.SuspendedOn)
+	end := "continues when DRBD has reconnected, or when the other node has outdated its copy or is fenced"
+	switch {
+	case m.Node != m.SuspendedOn || m.Data != cluster.ReplicaCurrent:
+		end = "continues only when DRBD has reconnected, because the other node may have newer data"
+	case !l.Quorate:
+		end = "continues when DRBD has reconnected, or after this node has regained quorum"
+	case len(l.Fencing) > 0:
+		end = "continues when " + l.nodeName(l.Fencing[0].Node) + " returns or is fenced"
+	}
+	a := l.addService(MirrorSuspended, s.Name, fact+"; it "+end)
+	a.Command, a.lines = status, []Line{{Text: fact + "."}, {Text: "It " + end + "."}}
+}
+
 func (l *lister) staleMirror(s *cluster.Service, m cluster.Mirror, status string) {
 	node := l.nodeName(m.Node)
 	text := s.Name + " waits for its newest data: the copy of DRBD resource " + m.Resource + " on " + node
-	override := "; if the other node is lost for good, run '" + cluster.ForcePromotion(m.Resource) + "' on " + node + "; that loses all writes which this copy lacks"
+	override := "; if the other node is lost for good, run '" + cluster.ForcePromotion(m.Resource) + "' on " + node +
+		"; that loses all writes which this copy lacks: everything that " + s.Name + " has written on the other node since the copies were last in sync"
 	switch {
 	case m.Data == cluster.ReplicaUnusable:
 		text += " is incomplete, down or without a disk"

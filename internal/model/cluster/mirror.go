@@ -12,6 +12,10 @@ type Replica struct {
 	Link              MirrorState // as this node sees it
 	Percent           int         `json:",omitempty"`
 	Problem           string      `json:",omitempty"` // of its configuration, or a hung disk
+	// Suspended is set while DRBD holds the I/O of a guest on this node.
+	Suspended bool `json:",omitempty" since:"18"`
+	// SyncMinutes estimates the rest of a resynchronization. It is 0 at first, and while that is paused.
+	SyncMinutes int `json:",omitempty" since:"18"`
 }
 
 // ReplicaData says how new the data of a replica is.
@@ -58,6 +62,9 @@ type Mirror struct {
 	Data    ReplicaData `json:"data"`
 	Percent int         `json:"percent,omitempty"` // of a resynchronization
 	Problem string      `json:"problem,omitempty"` // why a node cannot use it
+	// SuspendedOn is the node on which DRBD holds the guest's I/O, or 0.
+	SuspendedOn NodeID `json:"suspended_on,omitempty"`
+	SyncMinutes int    `json:"-"` // see Replica
 }
 
 // With adds the report of a member. Of two equal copies, that of the VM's owner counts.
@@ -72,8 +79,12 @@ func (m Mirror) With(r Replica, node NodeID, name string, isOwner bool) Mirror {
 	if r.Problem != "" {
 		m.Problem = "on " + name + ", " + r.Problem
 	}
+	if r.Suspended && (isOwner || m.SuspendedOn == 0) {
+		m.SuspendedOn = node
+	}
+	m.SyncMinutes = max(m.SyncMinutes, r.SyncMinutes)
 	m.Resource, m.Percent, m.GoodCopies = r.Resource, max(m.Percent, r.Percent), 0
-	if m.State == MirrorInSync {
+	if m.State == MirrorInSync && m.Problem == "" {
 		m.GoodCopies = 2
 	} else if m.Data == ReplicaCurrent {
 		m.GoodCopies = 1

@@ -2,6 +2,7 @@ package netlink
 
 import (
 	"encoding/binary"
+	"errors"
 	"net/netip"
 	"slices"
 	"syscall"
@@ -10,12 +11,14 @@ import (
 )
 
 // AddressID returns a number that changes each time this host gets an address, or 0 while nothing can bind to it.
-func AddressID(address netip.Addr) (int64, error) {
-	dump, err := syscall.NetlinkRIB(unix.RTM_GETADDR, unix.AF_UNSPEC)
-	if err != nil {
-		return 0, err
+// It returns -1 if that is unknown.
+func AddressID(ip string) int64 {
+	address, invalid := netip.ParseAddr(ip)
+	dump, unread := syscall.NetlinkRIB(unix.RTM_GETADDR, unix.AF_UNSPEC)
+	messages, damaged := syscall.ParseNetlinkMessage(dump)
+	if errors.Join(invalid, unread, damaged) != nil {
+		return -1
 	}
-	messages, err := syscall.ParseNetlinkMessage(dump)
 	for _, m := range messages {
 		if m.Header.Type != unix.RTM_NEWADDR || len(m.Data) < unix.SizeofIfAddrmsg {
 			continue
@@ -29,8 +32,8 @@ func AddressID(address netip.Addr) (int64, error) {
 		usable := flags&unix.IFA_F_TENTATIVE == 0 && len(times) >= unix.SizeofIfaCacheinfo
 		if usable && slices.Equal(local, address.AsSlice()) {
 			created := binary.NativeEndian.Uint32(times[8:]) // in hundredths of a second since the boot
-			return int64(created) + 1, nil
+			return int64(created) + 1
 		}
 	}
-	return 0, err
+	return 0
 }

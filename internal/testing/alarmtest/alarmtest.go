@@ -95,6 +95,9 @@ var faults = map[alarm.Code]func(pair){
 	alarm.MirrorStale: func(p pair) {
 		p.vm.Mirrors = append(p.vm.Mirrors, cluster.Mirror{Resource: "b", State: cluster.MirrorDisconnected, Node: 1, Data: cluster.ReplicaOutdated})
 	},
+	alarm.MirrorSuspended: func(p pair) {
+		p.vm.Mirrors = append(p.vm.Mirrors, cluster.Mirror{Resource: "c", State: cluster.MirrorDisconnected, Node: 1, Data: cluster.ReplicaDoubtful, SuspendedOn: 1})
+	},
 	alarm.Unprotected:     func(p pair) { p.risk(cluster.RiskMemory) },
 	alarm.NodeFlapping:    func(p pair) { p.peer.Flapping = true },
 	alarm.LinkDown:        func(p pair) { p.st.LinksDown = []cluster.Link{{Node: 2, Number: 1}} },

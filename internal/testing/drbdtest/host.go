@@ -17,6 +17,7 @@ type Host struct {
 	pair     *Pair
 	replicas []*replica
 	powerOff func()
+	renamed  bool  // no section of DRBD's files has its name
 	address  int64 // see mirror.System.AddressID
 	memory
 }
@@ -70,6 +71,9 @@ func (h *Host) SetAddress(present bool) {
 		}
 	})
 }
+
+// Rename changes the host name, or restores it.
+func (h *Host) Rename(renamed bool) { h.pair.do(func() { h.renamed = renamed }) }
 
 func (h *Host) awaitThaw(boot context.Context) {
 	for frozen := true; boot.Err() == nil; time.Sleep(Tick) {

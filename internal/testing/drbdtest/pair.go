@@ -25,16 +25,17 @@ const (
 
 // Pair is two hosts and their replication cable. Its methods, and those of its hosts, are safe for concurrent use.
 type Pair struct {
-	mu        sync.Mutex
-	random    *rand.Rand
-	began     time.Time
-	hosts     [2]*Host
-	resources []string
-	cable     bool
-	syncTime  time.Duration
-	written   map[string]int // the latest acknowledged write, by resource
-	log       []string
-	failure   string
+	mu          sync.Mutex
+	random      *rand.Rand
+	began       time.Time
+	hosts       [2]*Host
+	resources   []string
+	cable       bool
+	syncTime    time.Duration
+	noticesLate bool
+	written     map[string]int // the latest acknowledged write, by resource
+	log         []string
+	failure     string
 }
 
 // New returns a pair whose hosts are off. The nth resource is /dev/drbdN. The model runs until ctx ends.
@@ -89,6 +90,17 @@ func (p *Pair) Cable(plugged bool) { p.do(func() { p.cable = plugged }) }
 
 // SetSyncTime sets the duration of later resynchronizations.
 func (p *Pair) SetSyncTime(d time.Duration) { p.do(func() { p.syncTime = d }) }
+
+// NoticeLate makes DRBD need all of NoticeTime, in place of a random part.
+func (p *Pair) NoticeLate() { p.do(func() { p.noticesLate = true }) }
+
+func (p *Pair) noticeTime() time.Duration {
+	const longest = NoticeTime - 2*Tick
+	if p.noticesLate {
+		return longest
+	}
+	return time.Duration(p.random.Int64N(int64(longest)))
+}
 
 // Written returns the number of acknowledged writes to a resource.
 func (p *Pair) Written(resource string) (n int) {

@@ -21,7 +21,7 @@ var (
 	errFencePeer   = errors.New("the peer is not outdated")
 )
 
-// Process is one run of cmand. It implements mirror.System.
+// Process is one run of cmand.
 type Process struct {
 	Keeper *mirror.Keeper
 	host   *Host
@@ -35,7 +35,10 @@ type Process struct {
 // Start boots the host if it is off, and begins a process for the keeper. The context ends with the process.
 func (h *Host) Start(k *mirror.Keeper) (*Process, context.Context) {
 	c := &Process{Keeper: k, host: h}
-	k.Self, k.System = h.ID, c
+	k.Self = h.ID
+	k.System = mirror.System{Devices: c.devices, Admin: c.admin, Outdate: c.outdate, Unwritten: c.unwritten, AddressID: c.addressID,
+		FilesStamp: func() string { return "" }, Config: c.config, Settings: c.settings,
+		Marks: c.marks, SetMark: c.setMark, Trust: c.trust, SetTrust: c.setTrust}
 	h.pair.do(func() {
 		if h.boot == nil {
 			h.boot, h.powerOff = context.WithCancel(context.Background())
@@ -67,7 +70,7 @@ func (c *Process) at(device string) *replica {
 	return c.host.replicas[slices.IndexFunc(c.host.replicas, func(r *replica) bool { return r.path() == device })]
 }
 
-func (c *Process) Devices(context.Context) (all []drbd.Device, _ error) {
+func (c *Process) devices(context.Context) (all []drbd.Device, _ error) {
 	err := c.do(func() error {
 		for _, r := range c.host.replicas {
 			if r.up {
@@ -79,13 +82,13 @@ func (c *Process) Devices(context.Context) (all []drbd.Device, _ error) {
 	return all, err
 }
 
-func (c *Process) Admin(_ context.Context, args ...string) error {
+func (c *Process) admin(_ context.Context, args ...string) (string, error) {
 	time.Sleep(commandTime)
 	r := c.host.named(args[len(args)-1])
 	if args[0] == "primary" {
-		return c.promote(r)
+		return "", c.promote(r)
 	}
-	return c.do(func() error {
+	return "", c.do(func() error {
 		r.trace("drbdadm %v", args[:len(args)-1])
 		return r.admin(args[0], slices.Contains(args, "--allow-two-primaries=yes"))
 	})
@@ -176,7 +179,7 @@ func (c *Process) promote(r *replica) error {
 	return err
 }
 
-func (c *Process) Outdate(_ context.Context, device string) error {
+func (c *Process) outdate(_ context.Context, device string) error {
 	return c.do(func() error {
 		r := c.at(device)
 		if r.primary {
@@ -190,28 +193,35 @@ func (c *Process) Outdate(_ context.Context, device string) error {
 	})
 }
 
-func (c *Process) IsWritten(device string) (written bool) {
-	c.read(func() { written = c.at(device).guest != NoGuest })
-	return written
+func (c *Process) unwritten(device string) error {
+	return c.do(func() error {
+		if c.at(device).guest != NoGuest {
+			return errors.New("a guest has the device open")
+		}
+		return nil
+	})
 }
 
-func (c *Process) AddressID(string) (id int64) {
+func (c *Process) addressID(string) (id int64) {
 	c.host.pair.do(func() { id = c.host.address })
 	return id
 }
 
-func (c *Process) FilesStamp() string { return "" }
-
-func (c *Process) Config(context.Context) (all []drbd.Resource, _ error) {
+func (c *Process) config(context.Context) (all []drbd.Resource, _ error) {
 	for minor, r := range c.host.replicas {
 		resource := drbd.Resource{Name: r.name, Self: drbd.Host{Volumes: []drbd.Volume{{Number: "0"}}}, Peers: []drbd.Host{{}}}
 		resource.Self.Volumes[0].Device.Minor = minor
+		c.read(func() {
+			if c.host.renamed {
+				resource.Self = drbd.Host{}
+			}
+		})
 		all = append(all, resource)
 	}
 	return all, nil
 }
 
-func (c *Process) Settings(context.Context) (map[string]drbd.Settings, error) {
+func (c *Process) settings(context.Context) (map[string]drbd.Settings, error) {
 	all := map[string]drbd.Settings{}
 	c.read(func() {
 		for _, r := range c.host.replicas {
@@ -223,12 +233,12 @@ func (c *Process) Settings(context.Context) (map[string]drbd.Settings, error) {
 	return all, nil
 }
 
-func (c *Process) Marks() (marks map[string]*drbd.Mark) {
+func (c *Process) marks() (marks map[string]*drbd.Mark) {
 	c.read(func() { marks = maps.Clone(c.host.marks) })
 	return marks
 }
 
-func (c *Process) SetMark(resource string, m *drbd.Mark) error {
+func (c *Process) setMark(resource string, m *drbd.Mark) error {
 	return c.do(func() error {
 		delete(c.host.marks, resource)
 		if m != nil {
@@ -238,7 +248,7 @@ func (c *Process) SetMark(resource string, m *drbd.Mark) error {
 	})
 }
 
-func (c *Process) Trust() (t mirror.Trust) {
+func (c *Process) trust() (t mirror.Trust) {
 	c.read(func() { t = c.host.trust })
 	if c.Older && t.Listable {
 		return mirror.Trust{}
@@ -246,4 +256,4 @@ func (c *Process) Trust() (t mirror.Trust) {
 	return t
 }
 
-func (c *Process) SetTrust(t mirror.Trust) { c.read(func() { c.host.trust = t }) }
+func (c *Process) setTrust(t mirror.Trust) { c.read(func() { c.host.trust = t }) }

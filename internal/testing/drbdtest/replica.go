@@ -72,7 +72,7 @@ func (r *replica) tick() {
 	case !r.connected || r.reaches():
 		r.noticesAt = time.Time{}
 	case r.noticesAt.IsZero():
-		r.noticesAt = time.Now().Add(time.Duration(r.host.pair.random.Int64N(int64(NoticeTime - Tick))))
+		r.noticesAt = time.Now().Add(r.host.pair.noticeTime())
 	case time.Now().After(r.noticesAt), r.linked():
 		r.loseConnection()
 	}
@@ -211,5 +211,6 @@ func (r *replica) device() drbd.Device {
 		peer.Disk = drbd.Outdated
 	}
 	peer.OutOfSync = max(0, r.syncLeft.Milliseconds()) // one MiB per second
-	return drbd.Device{Path: r.path(), Resource: r.name, Role: role[r.primary], Disk: r.disk, Suspended: r.suspended, Size: 1 << 30, Peers: []drbd.Peer{peer}}
+	return drbd.Device{Path: r.path(), Resource: r.name, Role: role[r.primary], Disk: r.disk, Suspended: r.suspended, Size: 1 << 30, Peers: []drbd.Peer{peer},
+		Mark: r.host.marks[r.name]}
 }
