@@ -11,7 +11,7 @@ import (
 // below ten resources. All times are seconds of the hosts' clocks.
 func BenchmarkMirror(b *testing.B) {
 	r := newMirrorRig(b, 2)
-	r.setUp(b)
+	r.setUp(b, "none")
 	r.addGuest(b, r.host2, "web", r.addMirror(b, "web"), false)
 	times := samples{}
 	measure := func(what string, do func()) {

@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// mirrorEvent begins with the guest web on host1 and db on host2. Afterwards the link and the power return.
+// mirrorEvent begins with the guest web on host1 and db on host2. Afterwards all links and the power return.
 type mirrorEvent struct {
 	name string
 	play func(*mirrorRig, *testing.T)
@@ -31,6 +31,7 @@ var mirrorEvents = []mirrorEvent{
 	{name: "second copy", play: (*mirrorRig).startByHand},
 	{name: "administrator", play: (*mirrorRig).repairByHand, restarts: "web"},
 	{name: "refused devices", play: (*mirrorRig).refuseDevices},
+	{name: "renamed host", play: (*mirrorRig).renameHost},
 	{name: "disk fails", play: (*mirrorRig).failDisk},
 	{name: "disk stalls", play: (*mirrorRig).stallDisk},
 	{name: "conversion", play: (*mirrorRig).convert},
@@ -45,17 +46,14 @@ var mirrorEvents = []mirrorEvent{
 
 const anyHost = -1
 
-// TestMirror plays faults on a pair without shared storage, which has a writing guest on each host.
+// TestMirror plays faults on a pair without shared storage, which has a writing guest on each host. The witness is on the
+// NFS server of a third host.
 func TestMirror(t *testing.T) {
 	prereq.Long(t)
-	r := newMirrorRig(t, 2)
-	r.setUp(t)
-	guests := []string{"web", "db"}
-	for i, vm := range guests {
-		r.addGuest(t, r.pair[i], vm, r.addMirror(t, vm), vm == "web")
-	}
-	r.awaitOrder(t, guests...)
-	for _, e := range slices.Concat(mirrorEvents, migrationFaults()) {
+	r := newMirrorRig(t, 3)
+	r.setUp(t, r.serveWitness(t))
+	guests := r.addWebAndDB(t)
+	for _, e := range slices.Concat(lostHostEvents(), mirrorEvents, migrationFaults()) {
 		passed := t.Run(e.name, func(t *testing.T) {
 			began, boots := time.Now(), map[string]uint32{}
 			for i, vm := range guests {
@@ -65,8 +63,7 @@ func TestMirror(t *testing.T) {
 				}
 			}
 			e.play(r, t)
-			r.link(t, true)
-			r.switchOn(t, r.pair...)
+			r.repair(t)
 			r.awaitOrder(t, guests...)
 			r.judge(t, guests...)
 			for _, vm := range guests {
@@ -84,7 +81,27 @@ func TestMirror(t *testing.T) {
 			return // the next event needs a healthy pair
 		}
 	}
+	t.Run("ten mirrors", r.continueTenMirrors)
 	t.Run("override", r.forceOldCopy) // it comes last, because it loses writes
+}
+
+func (r *mirrorRig) addWebAndDB(t *testing.T) []string {
+	guests := []string{"web", "db"}
+	for i, vm := range guests {
+		r.addGuest(t, r.pair[i], vm, r.addMirror(t, vm), vm == "web")
+	}
+	r.awaitOrder(t, guests...)
+	return guests
+}
+
+// repair connects all cables, and switches all hosts on.
+func (r *mirrorRig) repair(t *testing.T) {
+	r.link(t, true)
+	for _, h := range r.pair {
+		r.check(t, h.Mend(t.Context(), Public))
+		h.SetSwitch(Switch{})
+	}
+	r.switchOn(t, r.pair...)
 }
 
 func (r *mirrorRig) wantOn(t testing.TB, h *Host, vms ...string) {
@@ -170,6 +187,15 @@ func (r *mirrorRig) refuseDevices(t *testing.T) {
 	r.sh(t, r.host1, add+" >/dev/null 2>&1 & until test -e /etc/drbd.d/new.res; do sleep 0.1; done; kill -9 $!; "+
 		add+" & "+add+"; wait $!; drbdadm dstate new | grep UpToDate/UpToDate; ccs --addmirror web /dev/vms/web")
 	r.both(t, `fails "" grep -rF "$(sed -n 's/.*shared-secret "\(.*\)";/\1/p' /etc/drbd.d/new.res)" /var/log; drbdadm down new; rm /etc/drbd.d/new.res; sync`)
+}
+
+func (r *mirrorRig) renameHost(t *testing.T) {
+	r.migrate(t, "db", r.host1)
+	r.sh(t, r.host2, "hostname host2")
+	r.awaitAlarm(t, r.host1, "vm:web is not protected: on host2.*uname -n")
+	r.await(t, r.host1, "clusvcadm --dry-run -M vm:web -m "+r.host2.FQDN()+" 2>&1 | grep 'uname -n'")
+	r.sh(t, r.host1, `clustat --json -s vm:web | grep '"good_copies": 1'`)
+	r.sh(t, r.host2, "hostname "+r.host2.FQDN())
 }
 
 func (r *mirrorRig) failDisk(t *testing.T) {

@@ -22,11 +22,14 @@ type mirrorRig struct {
 	pair []*Host
 }
 
-// mirrorBoot waits while /var/log/stay-off exists, because the fence agent switches a dead host on again.
+// mirrorBoot waits while /var/log/stay-off exists, because the fence agent switches a dead host on again. With
+// /var/log/no-carrier, the direct cable gets no address, as under systemd-networkd.
 const mirrorBoot = `while [ -e /var/log/stay-off ]; do sleep 1; done
 export NOTIFY_SOCKET=/run/notify
 dmesg -w >>/var/log/kernel &
 [ ! -e /etc/modules-load.d/softdog.conf ] || modprobe softdog
+[ ! -e /var/log/no-carrier ] || ip addr flush dev eth1
+[ ! -s /etc/fstab ] || { modprobe nfsv4; mount -a; }
 vgchange -ay
 /etc/rc.boot libvirtd
 [ ! -e ` + enabledFile + ` ] || /etc/rc.boot cmand
@@ -67,11 +70,35 @@ func newMirrorRig(t testing.TB, hosts int) *mirrorRig {
 const restToken = "ccs --change totem seqno_unchanged_const=1"
 
 // setUp creates the cluster with the file of ccs --setup.
-func (r *mirrorRig) setUp(t testing.TB) {
+func (r *mirrorRig) setUp(t testing.TB, witness string) {
 	r.both(t, "vgcreate vms "+SharedDisk)
-	r.sh(t, r.host1, fmt.Sprintf("ccs --setup pair --second-link --bmc-user %s --password-file /root/password %s=%s %s=%s",
-		PowerUser, r.host1.FQDN(), r.host1.PowerAddress(), r.host2.FQDN(), r.host2.PowerAddress()))
+	r.sh(t, r.host1, fmt.Sprintf("ccs --setup pair --second-link --witness %s --bmc-user %s --password-file /root/password %s=%s %s=%s",
+		witness, PowerUser, r.host1.FQDN(), r.host1.PowerAddress(), r.host2.FQDN(), r.host2.PowerAddress()))
 	r.sh(t, r.host1, restToken)
+}
+
+const loadWatchdog = "modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf"
+
+// witnessBoot exports the third host's disk, which also keeps the server's list of clients.
+const witnessBoot = `modprobe ext4; modprobe nfsd; mkdir -p /export
+mount ` + SharedDisk + ` /export || { mkfs.ext4 -q -E lazy_itable_init=0 ` + SharedDisk + ` 32M; mount ` + SharedDisk + ` /export; }
+mkdir -p /export/witness /export/nfs/v4recovery; touch /export/nfs/etab; mount --bind /export/nfs /var/lib/nfs
+mount -t nfsd nfsd /proc/fs/nfsd
+exportfs -o fsid=0,rw,sync,no_root_squash,no_subtree_check '*:/export/witness'
+rpc.mountd -N 3
+nfsdcld
+rpc.nfsd -N 3 4
+touch /run/booted
+`
+
+// serveWitness has the third host export a directory with the kernel's NFS server, and returns its mount point.
+func (r *mirrorRig) serveWitness(t testing.TB) string {
+	server := r.Hosts[2]
+	r.check(t, errors.Join(server.PowerOff(), server.FitLocalDisk(), server.WriteFile("/etc/rc.local", witnessBoot, 0o755)))
+	r.switchOn(t, server)
+	r.both(t, fmt.Sprintf("%s; mkdir -p /srv/witness; echo %s:/ /srv/witness nfs vers=4.2,hard 0 0 >/etc/fstab; modprobe nfsv4; mount -a",
+		loadWatchdog, server.Address(Public)))
+	return "/srv/witness"
 }
 
 // addMirror returns the path of a new mirror.
@@ -83,9 +110,13 @@ func (r *mirrorRig) addMirror(t testing.TB, name string) string {
 
 // addGuest installs the counter on a mirror of the same name, and has the cluster start it.
 func (r *mirrorRig) addGuest(t testing.TB, h *Host, name, path string, ballast bool) {
+	r.addDefinedGuest(t, h, name, path, counterXML(name, path, ballast))
+}
+
+func (r *mirrorRig) addDefinedGuest(t testing.TB, h *Host, name, path, definition string) {
 	r.sh(t, h, fmt.Sprintf(`drbdadm primary %s; dd if=/srv/guest.img of=%s bs=1M oflag=direct; drbdadm secondary %[1]s
 		echo '%[3]s' >/tmp/guest.xml; virsh define /tmp/guest.xml; ccs --addvm %[1]s autostart=0 --activate; clusvcadm -e vm:%[1]s -m %[4]s`,
-		name, path, counterXML(name, path, ballast), h.FQDN()))
+		name, path, definition, h.FQDN()))
 	r.writes(t, name)
 	r.both(t, "sync")
 }
@@ -112,7 +143,15 @@ func (r *mirrorRig) switchOff(t testing.TB, hosts ...*Host) {
 func (r *mirrorRig) hang(t testing.TB, h *Host) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.init == nil {
+		return
+	}
 	r.check(t, errors.Join(h.init.Process.Signal(syscall.SIGSTOP), os.WriteFile(filepath.Join(h.Logs(), "stay-off"), nil, 0o644)))
+	hangUp(h)
+}
+
+// hangUp ends the connection that the commands for a host share.
+func hangUp(h *Host) {
 	_ = exec.Command("ssh", "-F", sshConfigFile, "-O", "exit", h.Name).Run() // there may be no connection
 }
 

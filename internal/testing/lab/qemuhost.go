@@ -1,9 +1,11 @@
 package lab
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -101,6 +103,7 @@ func (h *Host) startQEMU(ctx context.Context) error {
 		"-iscsi", "initiator-name=iqn.2010-02.com.example:" + h.Name,
 		"-drive", "if=none,id=shared,format=raw,werror=report,file=" + disk,
 		"-device", "virtio-scsi-pci", "-device", model + ",drive=shared", "-serial", "stdio",
+		"-monitor", "unix:" + h.monitorSocket() + ",server=on,wait=off",
 	}
 	var cables strings.Builder
 	for i, l := range links {
@@ -134,6 +137,29 @@ func (h *Host) startQEMU(ctx context.Context) error {
 	}
 	h.began(cmd, unmount)
 	return nil
+}
+
+func (h *Host) monitorSocket() string { return filepath.Join(h.dir, "monitor") }
+
+// StandStill stops a QEMU host together with its clocks, or lets it continue.
+func (h *Host) StandStill(stands bool) error {
+	monitor, err := net.Dial("unix", h.monitorSocket())
+	if err != nil {
+		return err
+	}
+	defer monitor.Close()
+	command, state := "cont", "running"
+	if stands {
+		command, state = "stop", "paused"
+	}
+	_, err = fmt.Fprintf(monitor, "%s\ninfo status\n", command)
+	err = errors.Join(err, monitor.SetDeadline(time.Now().Add(time.Minute)))
+	for lines := bufio.NewScanner(monitor); err == nil && lines.Scan(); {
+		if strings.HasPrefix(lines.Text(), "VM status: "+state) {
+			return nil
+		}
+	}
+	return errors.Join(fmt.Errorf("%s is not %s", h.Name, state), err)
 }
 
 // AwaitSSH waits until a QEMU host runs commands.
