@@ -17,6 +17,7 @@ const (
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
 func (m *Manager) speak(protocol int) {
+	m.noteWhoHeedsStale()
 	if protocol > m.protocol {
 		m.note(0, "notice", "all members are upgraded; the cluster now uses protocol version %d", protocol)
 	}

@@ -47,7 +47,7 @@ func (m *Manager) MayListStale(id cluster.NodeID) bool {
 	return m.ListsStale() && m.node(id).HeedsStale && !m.node(id).isMember()
 }
 
-// noteWhoHeedsStale must precede a view, because the loss of an older node raises the protocol version. A node that is
+// noteWhoHeedsStale must precede the rest of a view, because the loss of an older node raises the protocol version. A node that is
 // still joining, or is lost during an update, may have a cluster.conf without the witness.
 func (m *Manager) noteWhoHeedsStale() {
 	for _, id := range m.nodesWhere((*node).isMember) {
