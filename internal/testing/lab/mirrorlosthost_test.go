@@ -170,23 +170,27 @@ func installCmand(release string) string {
 	return "cp /srv/" + release + " /usr/sbin/cmand.new; mv /usr/sbin/cmand.new /usr/sbin/cmand; sync; "
 }
 
-// returnRolledBack stops web, so that host1 does not outdate the replica of host2.
+// returnRolledBack disables web, so that host1 does not outdate the replica of host2.
 func (r *mirrorRig) returnRolledBack(t *testing.T) {
 	r.stageReleases(t)
 	r.writeAlone(t)
-	r.sh(t, r.host1, "clusvcadm -s vm:web")
+	r.sh(t, r.host1, "clusvcadm -d vm:web")
 	r.reconnectSwitch(t)
 	r.await(t, r.host2, bothReady)
 	r.sh(t, r.host2, installCmand("older")+killDaemon)
 	r.await(t, r.host2, bothReady)
 	written := r.endSurvivor(t)
 	r.continueAlone(t, r.host2)
-	r.sh(t, r.host2, "clusvcadm -e vm:web || true")
-	r.wantStale(t, written)
+	r.await(t, r.host2, "drbdadm dstate web | grep UpToDate/DUnknown")
+	r.sh(t, r.host2, "fails . clusvcadm -e vm:web; fails . drbdadm primary web")
+	r.awaitAlarm(t, r.host2, "vm:web waits for its newest data.*may be old")
+	if len(r.acks("web")) != written {
+		t.Fatal("web has written on a stale replica")
+	}
 	r.sh(t, r.host2, installCmand("newer"))
 	r.switchOff(t, r.host2)
 	r.repair(t)
-	r.await(t, r.host1, "clusvcadm -e vm:web")
+	r.await(t, r.host1, "clustat -s vm:web | grep started || clusvcadm -e vm:web")
 }
 
 func (r *mirrorRig) loseWitnessAndCord(t *testing.T) {
@@ -223,7 +227,7 @@ func (r *mirrorRig) stayAlone(t *testing.T) {
 	r.switchOff(t, r.Hosts[2])
 	r.sleep(45 * time.Second)
 	r.switchOn(t, r.Hosts[2])
-	r.await(t, r.host1, "dd if=$(ls /srv/witness/*) of=/dev/null iflag=direct bs=4096 count=1 && clustat -Q")
+	r.await(t, r.host1, `date >/srv/witness/probe && rm /srv/witness/probe && clustat --json | grep '"voting": true'`)
 	r.wantOn(t, r.host1, "web", "db")
 }
 
