@@ -191,7 +191,8 @@ func (r *mirrorRig) awaitAlarm(t testing.TB, h *Host, pattern string) {
 	t.Log(r.sh(t, h, `set +x; until clustat --check | grep "`+pattern+`"; do sleep 2; done`))
 }
 
-// awaitOrder waits until the cluster reports no problem, and each guest's host is its only Primary.
+// awaitOrder waits until the cluster reports no problem, and each guest's host is its only Primary. The warning
+// about a flapping node is true, and lasts an hour.
 func (r *mirrorRig) awaitOrder(t testing.TB, vms ...string) {
 	t.Helper()
 	for _, vm := range vms {
@@ -201,7 +202,8 @@ func (r *mirrorRig) awaitOrder(t testing.TB, vms ...string) {
 	for _, h := range r.pair {
 		r.await(t, h, "! drbdsetup show all | grep allow-two-primaries")
 	}
-	r.await(t, r.host1, "clustat --check >/var/log/check")
+	const flaps = `grep -E '^CLUSTER WARNING - [^ ]+ has been lost three times within an hour [|]' /var/log/check`
+	r.await(t, r.host1, "clustat --check >/var/log/check || "+flaps)
 }
 
 func (r *mirrorRig) migrate(t testing.TB, vm string, to *Host) {
