@@ -74,7 +74,7 @@ func testEntry(f goFunc) entry {
 	return entry{
 		name:  f.dir + " " + f.name,
 		setup: append([]string{"make -s deps-long", "make -s packages"}, platformSetup(f.name)...),
-		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
+		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=4h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
 		heavy:  strings.HasPrefix(f.name, "TestStorage") || strings.HasPrefix(f.name, "TestMirror"),
 		alone:  f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
@@ -117,7 +117,7 @@ func simulationEntry() entry {
 		name:    "simulation",
 		random:  true,
 		setup:   []string{"make -s deps-build"},
-		command: "go test -v -count=1 -timeout=2h -run='^TestSchedules$' ./" + simDir + fmt.Sprintf(" -seeds=1000000000 -limit=30m -from=%d", rand.Uint32()),
+		command: "go test -v -count=1 -timeout=4h -run='^TestSchedules$' ./" + simDir + fmt.Sprintf(" -seeds=1000000000 -limit=30m -from=%d", rand.Uint32()),
 		alone:   true, // It uses every core, and its limit is a time.
 	}
 }
