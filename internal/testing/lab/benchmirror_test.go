@@ -17,7 +17,7 @@ func BenchmarkMirror(b *testing.B) {
 	measure := func(what string, do func()) {
 		began := time.Now()
 		do()
-		times.add(what+"-s", time.Since(began).Seconds()/float64(r.clock.slowdown))
+		times.add(what+"-s", r.hostSeconds(time.Since(began)))
 	}
 	for _, mode := range slices.Repeat([]string{"manual", "manage"}, 3) {
 		if mode == "manual" {

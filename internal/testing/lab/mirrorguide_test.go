@@ -89,11 +89,10 @@ func (r *mirrorRig) startOnLocalDisk(t *testing.T) {
 func (r *mirrorRig) pullCord(t *testing.T) {
 	r.wantOn(t, r.host2, "web")
 	r.both(t, "sync")
-	r.host2.SetSwitch(Switch{Mute: true})
-	r.switchOff(t, r.host2)
+	r.pullCordOf(t, r.host2)
 	began := time.Now()
 	r.wantOn(t, r.host1, "web")
-	t.Logf("the guest has restarted after %.0f s of the hosts' clocks", time.Since(began).Seconds()/float64(r.clock.slowdown))
+	t.Logf("the guest has restarted after %.0f s of the hosts' clocks", r.hostSeconds(time.Since(began)))
 }
 
 // replaceDisk shuts host2 down, runs a last script there, and boots it with a blank disk.
