@@ -8,7 +8,7 @@ import (
 )
 
 var mirrorActions = map[cluster.MirrorState]string{
-	cluster.MirrorSyncing:    "Keep both nodes running until it has finished.",
+	cluster.MirrorSyncing:    "Keep both nodes running until it has finished. If it is paused, run drbdadm resume-sync on both.",
 	cluster.MirrorDiskFailed: "Drain the node with the failed disk, and replace the disk. Then repeat ccs --addmirror.",
 	cluster.MirrorStandAlone: "Run drbdadm connect on both nodes. If dmesg then reports a split brain, see cluster-storage(5).",
 	cluster.MirrorDown:       "Run drbdadm up on that node. On a new disk or host, repeat ccs --addmirror instead.",
@@ -50,7 +50,7 @@ func (l *lister) suspendedMirror(s *cluster.Service, m cluster.Mirror, status st
 	case !l.Quorate:
 		end = "continues when DRBD has reconnected, or after this node has regained quorum"
 	case len(l.Fencing) > 0:
-		end = "continues when " + l.nodeName(l.Fencing[0].Node) + " returns or is fenced"
+		end = "continues when " + l.nodeName(l.Fencing[0].Node) + " returns or is fenced, or sooner if a witness records that loss"
 	}
 	a := l.addService(MirrorSuspended, s.Name, fact+"; it "+end)
 	a.Command, a.lines = status, []Line{{Text: fact + "."}, {Text: "It " + end + "."}}
