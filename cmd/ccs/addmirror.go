@@ -164,8 +164,15 @@ func (c *command) describeMirror(m *newMirror) {
 		if other := m.sides[1-i]; s.Blank && !other.Blank {
 			c.println("%s on %s is blank, and gets the data of %s.", s.Device, s.Node, other.Node)
 		}
+		if s.Unsupported != "" {
+			c.warn("on %s, %s", s.Node, s.Unsupported)
+		}
+		if s.Blank && !s.IsLogicalVolume() {
+			c.warn("%s on %s is not a logical volume, so that host would activate the guest's own volumes at a boot, and DRBD could not attach; "+
+				"use a volume from vgcreate and lvcreate instead, or exclude the device in global_filter of /etc/lvm/lvmlocal.conf", s.Device, s.Node)
+		}
 		if kernelName.MatchString(s.Device) {
-			c.warn("%s can name another disk after a boot of %s; prefer a logical volume, or a name in /dev/disk/by-id", s.Device, s.Node)
+			c.warn("%s can name another disk after a boot of %s; prefer a logical volume, such as /dev/vms/%s", s.Device, s.Node, m.name)
 		}
 	}
 }

@@ -49,7 +49,7 @@ type Request struct {
 	Last         bool   // the other host has taken this step
 }
 
-// Reply is the result of a step. Only Survey sets more than Problem.
+// Reply is the result of a step. Only Survey sets more than Problem and Unsupported.
 type Reply struct {
 	Problem   string
 	Hostname  string
@@ -60,6 +60,9 @@ type Reply struct {
 	BusyPorts []int
 	Text      string // of the resource file, if it exists
 	Blank     bool   // the device has no metadata yet
+	Data      int64  // the size of the mirror, if this host may have a whole copy
+	// Unsupported is the result of drbd.Unsupported.
+	Unsupported string
 }
 
 // connectTime covers three of DRBD's attempts to connect.
@@ -78,6 +81,10 @@ func Do(ctx context.Context, q Request) (r Reply) {
 		err = q.create(ctx)
 	case q.Step == Connect:
 		err = q.connect(ctx)
+	}
+	version, _ := drbd.Admin(ctx, "--version") // the survey reports a missing drbdadm
+	if r.Unsupported = drbd.Unsupported(version); err != nil && r.Unsupported != "" {
+		err = fmt.Errorf("%s (%w)", r.Unsupported, err)
 	}
 	if err != nil {
 		return Reply{Problem: err.Error()}
@@ -106,6 +113,9 @@ func (q Request) survey(ctx context.Context) (r Reply, err error) {
 	device := blockdev.Numbered("", blockdev.Number(q.Device))
 	r.Text, r.Size, r.ID = string(text), device.Size(), device.ID()
 	if r.Blank, err = q.checkDevice(ctx, r); err != nil {
+		return r, err
+	}
+	if r.Data, err = q.dataSize(ctx, r); err != nil {
 		return r, err
 	}
 	r.BusyPorts = listeningPorts()
@@ -144,6 +154,17 @@ func (q Request) checkDevice(ctx context.Context, r Reply) (blank bool, _ error)
 	}
 	users := overwrite.Users{VMs: startguard.Guard{StateDir: "/var/lib/cmand"}.Managed(), Services: q.Uses, QuorumDisk: q.QuorumDisk}
 	return true, users.Check(ctx, q.Device)
+}
+
+// dataSize returns Reply.Data. A resource that is down is assumed to fill its device.
+func (q Request) dataSize(ctx context.Context, r Reply) (int64, error) {
+	switch s, err := q.state(ctx); {
+	case err != nil, r.Blank, s.Disk == drbd.Inconsistent, s.Disk == drbd.Diskless:
+		return 0, err
+	case s.Up:
+		return s.Size << 10, nil
+	}
+	return capacity(r.Size), nil
 }
 
 func (q Request) state(ctx context.Context) (drbd.State, error) {

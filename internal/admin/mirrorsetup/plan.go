@@ -1,6 +1,7 @@
 package mirrorsetup
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -45,6 +46,9 @@ type Side struct {
 	Reply
 }
 
+// IsLogicalVolume reports whether the device is one. LVM does not search those for further volumes.
+func (s Side) IsLogicalVolume() bool { return strings.HasPrefix(string(s.ID), "LVM-") }
+
 // Plan is the resource that both nodes will have.
 type Plan struct {
 	Path string // for libvirt
@@ -60,10 +64,13 @@ resource "%s" {
 		protocol C;
 		cram-hmac-alg sha256;
 		shared-secret "%s";
+		max-buffers 16384; # by default, a resynchronization cannot exceed 40 MiB/s
 	}
 	disk {
 		fencing resource-and-stonith;
 		on-io-error detach;
+		c-fill-target 1M;
+		c-max-rate 300M;
 		c-min-rate 10M; # by default, a busy guest slows a resynchronization to 250 KiB/s
 	}
 	handlers {
@@ -76,7 +83,7 @@ resource "%s" {
 func Choose(name string, sides [2]Side, secret string) (Plan, error) {
 	a, b := sides[0], sides[1]
 	// Cloned hosts have equal IDs for their volumes. If such a device is shared, the second host refuses the first one's metadata.
-	switch cloneable := strings.HasPrefix(string(a.ID), "LVM-") || strings.HasPrefix(string(a.ID), "loop"); {
+	switch cloneable := a.IsLogicalVolume() || strings.HasPrefix(string(a.ID), "loop"); {
 	case a.ID != "" && a.ID == b.ID && !cloneable:
 		return Plan{}, fmt.Errorf("both nodes see the same disk at %s (%s); a mirror needs a local disk in each", a.Device, a.ID)
 	case a.Hostname == b.Hostname:
@@ -136,5 +143,31 @@ func resume(name string, has, other Side) (Plan, error) {
 	case !same:
 		return Plan{}, fmt.Errorf("the mirror %s exists with other devices or hosts; choose another name, or edit %s on both nodes", name, r.File())
 	}
+	if err := cmp.Or(checkRoom(has, other), checkRoom(other, has)); err != nil {
+		return Plan{}, err
+	}
 	return Plan{Path: r.Self.Volumes[0].Path(), Port: r.Self.Address.Port, Text: has.Text}, nil
+}
+
+// checkRoom returns an error if a side without data is too small for that of the other.
+func checkRoom(target, source Side) error {
+	if target.Data > 0 || capacity(target.Size) >= source.Data {
+		return nil
+	}
+	mebibytes := source.Data >> 20
+	for capacity(mebibytes<<20) < source.Data {
+		mebibytes++
+	}
+	remedy := "use a larger device"
+	if target.IsLogicalVolume() {
+		remedy = fmt.Sprintf("run lvextend -L %dM %s there", mebibytes, target.Device)
+	}
+	return fmt.Errorf("%s on %s is too small for the data of %s: it has %d MiB, and needs %d MiB; %s, and repeat the command",
+		target.Device, target.Node, source.Node, target.Size>>20, mebibytes, remedy)
+}
+
+// capacity returns the bytes that DRBD's internal metadata leaves of a device: it takes 36 KiB, and 4 KiB for each 128 MiB.
+func capacity(size int64) int64 {
+	const block, perBlock = 4 << 10, 128 << 20
+	return size/block*block - 9*block - (size+perBlock-1)/perBlock*block
 }

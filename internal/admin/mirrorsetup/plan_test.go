@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -60,5 +62,47 @@ func TestNamesStayText(t *testing.T) {
 	}
 	if err := errors.Join(CheckName("web-1.data"), CheckDevice("/dev/disk/by-path/pci-0000:00:1f.2-ata-2")); err != nil {
 		t.Error(err)
+	}
+}
+
+// The capacities are those that DRBD 8.4 reports for volumes of 16 MiB, 20 MiB and 1 GiB.
+func TestReplacementMustHoldTheData(t *testing.T) {
+	for _, c := range []struct {
+		dataKiB, replacementMiB int64
+		want                    string
+	}{
+		{16344, 16, "<nil>"},
+		{20440, 16, "it has 16 MiB, and needs 20 MiB; run lvextend -L 20M /dev/vms/web there"},
+		{1048508, 1024, "<nil>"},
+		{1048512, 1024, "needs 1025 MiB"},
+		{16344, 20, "<nil>"}, // the other device is larger than the mirror
+		{0, 16, "<nil>"},     // the first command was interrupted
+	} {
+		for hasFile := range 2 {
+			sides := blankSides()
+			sides[0].Size, sides[0].ID, sides[0].Text = c.replacementMiB<<20, "LVM-a", []string{"", "earlier"}[hasFile]
+			sides[1].Data, sides[1].Text, sides[1].Resources = c.dataKiB<<10, "earlier", existing("web")
+			sides[0].Resources = existing("web")
+			own := &sides[0].Resources[0]
+			own.Self, own.Peers[0] = own.Peers[0], own.Self
+			if _, err := Choose("web", sides, "secret"); !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%+v: %v", c, err)
+			}
+		}
+	}
+}
+
+func TestAFailureNamesDRBD9(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	for version, named := range map[string]bool{"9.2.12": true, "10.0.0": true, "8.4.11": false, "0": false} {
+		script := "#!/bin/sh\n[ $1 = --version ] && echo DRBD_KERNEL_VERSION=" + version + " && echo DRBDADM_VERSION=9.22.0\n"
+		if err := os.WriteFile(filepath.Join(dir, "drbdadm"), []byte(script), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		problem := Do(t.Context(), Request{Step: Survey, Name: "web"}).Problem
+		if problem == "" || strings.Contains(problem, "DRBD "+version+" is unsupported") != named {
+			t.Errorf("DRBD %s: %q", version, problem)
+		}
 	}
 }

@@ -28,6 +28,19 @@ func Load(ctx context.Context) (err error) {
 	return err
 }
 
+// laterDriver matches the kernel module's version in the output of drbdadm --version, from 9 upward.
+var laterDriver = regexp.MustCompile(`(?m)^DRBD_KERNEL_VERSION=((?:9|\d\d)\.\S+)`)
+
+// Unsupported describes a kernel module that cmand cannot manage, or returns "". It reads the output of drbdadm --version.
+func Unsupported(version string) string {
+	found := laterDriver.FindStringSubmatch(version)
+	if found == nil {
+		return ""
+	}
+	return "DRBD " + found[1] + ` is unsupported with drbd="manage", because cmand cannot reconnect its mirrors; ` +
+		"use DRBD 8.4 from the distribution's kernel, and check that with modinfo drbd"
+}
+
 func drbdsetup(ctx context.Context, args ...string) (string, error) {
 	return run(ctx, "drbdsetup", args...)
 }

@@ -29,6 +29,7 @@ type State struct {
 	Disk, PeerDisk         string   // the worst of all volumes
 	Current                []string // the devices that are UpToDate
 	Syncing, SyncPaused    bool
+	Size                   int64    // in KiB
 	Missing                int64    // the data that only one node has, in KiB
 	Percent                int      // of the data that both nodes have, while Syncing
 	Activity               Activity // of the volumes that have pending requests
@@ -36,7 +37,6 @@ type State struct {
 
 // StateOf returns the state of one resource.
 func StateOf(devices []Device, resource string) (s State) {
-	var size int64
 	for _, d := range devices {
 		if d.Resource != resource {
 			continue
@@ -59,10 +59,10 @@ func StateOf(devices []Device, resource string) (s State) {
 		if d.Activity.Pending {
 			s.Activity = Activity{true, s.Activity.Completed + d.Activity.Completed}
 		}
-		size, s.Missing = size+d.Size, s.Missing+p.OutOfSync
+		s.Size, s.Missing = s.Size+d.Size, s.Missing+p.OutOfSync
 	}
-	if s.Syncing && size > s.Missing {
-		s.Percent = min(99, int(100*(size-s.Missing)/size))
+	if s.Syncing && s.Size > s.Missing {
+		s.Percent = min(99, int(100*(s.Size-s.Missing)/s.Size))
 	}
 	return s
 }
