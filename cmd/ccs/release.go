@@ -32,6 +32,9 @@ func (c *command) releaseVM(ctx context.Context, name string) error {
 	} else {
 		c.println("Released %s. It keeps running on %s, without failover.", service, released.Node)
 	}
+	if advice := l.state.Service(service).AfterRelease(); advice != "" {
+		fmt.Fprintln(c.stderr, advice)
+	}
 	for _, start := range conf.Starts(l.config, l.state) {
 		if start.Service != service {
 			c.hint("%s (%s)", start, conf.Consequences(l.config, l.state)(start))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
 )
 
@@ -36,5 +37,14 @@ func TestReleaseVMAsksCmand(t *testing.T) {
 		if steps := strings.Join(s.steps, ","); steps != tc.steps || status != tc.status || !strings.Contains(out, tc.message) {
 			t.Errorf("cmand answers %v: steps %q, exit status %d, %q; want %q, %d, %q", tc.err, steps, status, out, tc.steps, tc.status, tc.message)
 		}
+	}
+}
+
+func TestReleaseOfAMirroredVMNamesThePromotion(t *testing.T) {
+	s, ccs := newSetupCluster(t)
+	s.vm.Mirrors = []cluster.Mirror{{Resource: "web"}, {Resource: "web-data"}}
+	wiretest.Serve(t, releasingCluster{s, nil}, true)
+	if status, out := ccs("--releasevm web"); status != 0 || !strings.HasSuffix(out, ": drbdadm primary web web-data\n") {
+		t.Errorf("exit status %d: %q", status, out)
 	}
 }

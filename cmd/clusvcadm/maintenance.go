@@ -21,6 +21,9 @@ func (c *command) maintenance(ctx context.Context, q options) int {
 	if q.verb == cluster.MaintenanceOff {
 		text = "Turning maintenance mode off..."
 	}
+	if st, err := c.status(ctx); err == nil && q.verb == cluster.MaintenanceOn && st.MaintenanceCost() != "" {
+		defer fmt.Fprintln(c.stderr, "Warning:", st.MaintenanceCost())
+	}
 	a := wire.Action{Verb: q.verb, DryRun: q.dryRun, Force: q.force}
 	if q.dryRun {
 		return c.try(ctx, a, cluster.Status{}, text)

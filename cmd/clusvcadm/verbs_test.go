@@ -66,3 +66,29 @@ func TestScriptIsToldOfAnIgnoredNode(t *testing.T) {
 		}
 	}
 }
+
+// mirroredPair is a cmand with a running VM on a mirror.
+type mirroredPair struct {
+	verbRecorder
+	device *cluster.QuorumDevice
+}
+
+func (p mirroredPair) Status(ctx context.Context) (cluster.Status, error) {
+	st, err := p.verbRecorder.Status(ctx)
+	mirrors := []cluster.Mirror{{Resource: "a"}}
+	st.Device, st.Services = p.device, []cluster.Service{
+		{Name: "vm:web", State: cluster.Started, Mirrors: mirrors}, {Name: "vm:off", State: cluster.Disabled, Mirrors: mirrors}, {Name: "vm:san", State: cluster.Started},
+	}
+	return st, err
+}
+
+func TestMaintenanceNamesTheCostForMirrors(t *testing.T) {
+	witness := &cluster.QuorumDevice{Disk: &cluster.DiskStatus{Witness: true}}
+	for _, device := range []*cluster.QuorumDevice{nil, witness} {
+		serve(t, mirroredPair{verbRecorder{verbs: make(chan cluster.Verb, 2)}, device})
+		on, off := clusvcadm("--maintenance", "on"), clusvcadm("--maintenance", "off")
+		if on.exit != 0 || !strings.Contains(on.stderr, "freezes the disks of vm:web until") || strings.Contains(on.stderr, "witness") != (device != nil) || off.stderr != "" {
+			t.Errorf("device %v: %+v, and then %+v", device, on, off)
+		}
+	}
+}

@@ -259,7 +259,7 @@ func misconfiguration(r drbd.Resource, running drbd.Settings, peer cluster.NodeI
 	case r.Undefined:
 		return "is up, but no file in " + drbd.ConfigDir + " has an 'on' section of it that matches this node's uname -n"
 	case len(r.Missing) > 0:
-		return fmt.Sprintf("lacks '%s' in %s; add that on both nodes, and run drbdadm adjust %s", strings.Join(r.Missing, " "), r.Place, r.Name)
+		return fmt.Sprintf("lacks '%s' in %s; merge that into its sections on both nodes, and run drbdadm adjust %s", strings.Join(r.Missing, " "), r.Place, r.Name)
 	case running.Unsafe:
 		return "runs without 'protocol C' or 'fencing resource-and-stonith'; run drbdadm adjust " + r.Name
 	case peer == 0:

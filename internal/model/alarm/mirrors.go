@@ -35,6 +35,9 @@ func (l *lister) mirrors() {
 			case m.GoodCopies == 1:
 				a := l.addService(MirrorDegraded, s.Name, s.Name+" has only one good copy, on "+l.nodeName(m.Node)+": "+m.Describe())
 				a.Action, a.Command = cmp.Or(mirrorActions[m.State], a.Action), status
+				if p := s.PendingMove; p != nil && p.Cause == cluster.MoveForShutdown {
+					a.Text += "; the shutdown of " + l.nodeName(s.Owner) + " waits for that, so do not switch it off"
+				}
 				a.plannedIf((away || rolling(l.Status)) && m.State != cluster.MirrorDiskFailed)
 			}
 		}

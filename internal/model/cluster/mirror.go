@@ -107,3 +107,33 @@ func (m Mirror) Describe() string {
 
 // ForcePromotion returns the command that makes an old replica the current one.
 func ForcePromotion(resource string) string { return "drbdadm primary --force " + ShellWord(resource) }
+
+// AfterRelease says how to start a VM that the cluster has released. It is empty if the VM has no mirror.
+func (s Service) AfterRelease() string {
+	if len(s.Mirrors) == 0 {
+		return ""
+	}
+	command := "drbdadm primary"
+	for _, m := range s.Mirrors {
+		command += " " + ShellWord(m.Resource)
+	}
+	return "The cluster no longer makes its mirrors writable. Before each virsh start, run this on the same host: " + command
+}
+
+// MaintenanceCost says what a split costs mirrored guests in maintenance mode. It is empty if none runs.
+func (st Status) MaintenanceCost() string {
+	var guests []string
+	for _, s := range st.Services {
+		if len(s.Mirrors) > 0 && s.State == Started {
+			guests = append(guests, s.Name)
+		}
+	}
+	if len(guests) == 0 {
+		return ""
+	}
+	text := "If the hosts lose all links to each other in maintenance mode, DRBD freezes the disks of " + Abbreviate(guests) + " until a link returns."
+	if d := st.Device; d != nil && d.Disk != nil && d.Disk.Witness {
+		text += " Only the guests of a host that keeps the witness's vote continue."
+	}
+	return text + " Work on one link at a time, and run clustat --check before the next."
+}

@@ -111,6 +111,9 @@ func (q *request) try() error {
 		w.Target, w.Node = answer.DryRun.Target, p.NodeName(answer.DryRun.Target)
 		w.What = w.Offer.describe(w.Service, w.Node)
 	}
+	if cost := p.Status.MaintenanceCost(); w.Verb == cluster.MaintenanceOn && cost != "" && answer.DryRun != nil {
+		answer.DryRun.Warnings = append(answer.DryRun.Warnings, cost)
+	}
 	return q.show("try", w.Title(), false, p, preview{w, answer})
 }
 

@@ -60,9 +60,10 @@ func (q *request) release() error {
 	}
 	return q.begin("release "+r.Name, "/vms", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		released, err := c.Release(ctx, r.Name)
+		text := "Released. It keeps running on " + released.Node + ", without failover. "
 		if released.Node == "" {
-			return outcome{text: "Released. The cluster was not running it."}, err
+			text = "Released. The cluster was not running it. "
 		}
-		return outcome{text: "Released. It keeps running on " + released.Node + ", without failover."}, err
+		return outcome{text: strings.TrimSpace(text + r.AfterRelease())}, err
 	})
 }
