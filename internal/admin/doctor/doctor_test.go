@@ -174,6 +174,12 @@ func TestFaults(t *testing.T) {
 			f.outputs["drbdsetup events2"] = "exists device name:bare minor:0\nexists device name:bare minor:1\nexists device name:safe minor:2\nexists -\n"
 			f.outputs["drbdsetup show bare"], f.outputs["drbdsetup show safe"] = "resource bare {\n}\n", "disk {\n    fencing         \tresource-and-stonith;\n}\n"
 		}, "warning drbd resource bare has no fencing policy"},
+		"DRBD 9": {func(f *fixture) {
+			f.files["/proc/drbd"] = ""
+			f.outputs["drbdsetup events2"], f.outputs["drbdadm --version"] = "exists -\n", "DRBD_KERNEL_VERSION=9.2.12\n"
+		}, "advice drbd DRBD 9.2.12 is unsupported"},
+		"mirrors with two_node":  {func(f *fixture) { replace(&f.conf, "<rm", `<rm drbd="manage"`) }, "advice witness that needs fence_ack_manual"},
+		"mirrors with a witness": {func(f *fixture) { replace(&f.conf, "<rm", `<rm drbd="manage"`); witnessOn("nfs4")(f) }, ""},
 		"storage timeouts within outage_timeout": {func(f *fixture) {
 			replace(&f.conf, "<rm", `<rm outage_timeout="180"`)
 			f.files[mounts.RecoverLocks] = "N"

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 
@@ -17,6 +18,10 @@ var drbdProtected = regexp.MustCompile(`(?m)^\s*(fencing\s+resource-|quorum\s+(m
 func replicas(ctx context.Context, h *host, out *notes) error {
 	if !drbd.Loaded(h.Root) {
 		return nil
+	}
+	version, _ := h.Run(ctx, "drbdadm", "--version") // the next command reports missing tools
+	if text := drbd.Unsupported(version); text != "" {
+		out.advise("modinfo drbd", "%s", text)
 	}
 	events, err := h.Run(ctx, "drbdsetup", "events2", "--now", "all")
 	if err != nil {
@@ -34,4 +39,22 @@ func replicas(ctx context.Context, h *host, out *notes) error {
 		}
 	}
 	return err
+}
+
+// mirrorQuorum advises a mirrored pair to use a witness, without which a lost host also stops the other host's guests (I37).
+func mirrorQuorum(_ context.Context, h *host, out *notes) error {
+	c := h.Conf
+	if !c.ManageDRBD || len(c.Nodes) != 2 || c.HasWitness() {
+		return nil
+	}
+	cost := "until the lost host is fenced; without a PDU, that needs fence_ack_manual"
+	if slices.ContainsFunc(c.Nodes, c.ReliesOnWatchdog) {
+		cost = fmt.Sprintf("until the lost host is fenced; its watchdog needs %.0f s for that", c.WatchdogFailover().Seconds())
+	}
+	if c.Arbiter != nil {
+		cost += fmt.Sprintf("; while one host is off, the other destroys its guests if it cannot reach the arbiter for longer than outage_timeout (%.0f s)", c.OutageTimeout.Seconds())
+	}
+	out.advise("ccs --setwitness DIRECTORY # on an NFS export of a third machine; see /usr/share/doc/fangnetz/upgrade.md",
+		"the mirrored pair has no witness, so after a pulled cord the surviving host's guests freeze %s", cost)
+	return nil
 }
