@@ -159,8 +159,8 @@ bench-records: deps-demo build ## measure the replication of VM records
 bench-dlm: deps-demo build ## measure the answer to a fence request of DLM
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
 .PHONY: bench-mirror
-bench-mirror: deps-long build ## measure drbd="manage" beside two permanent Primaries
-	$(LAB_BENCH) '^BenchmarkMirror$$' -benchtime 1x
+bench-mirror: deps-long build ## measure drbd="manage" beside two permanent Primaries, and a resynchronization beside DRBD's defaults
+	$(LAB_BENCH) '^BenchmarkMirror' -benchtime 1x
 bench-luci: build ## measure luci's pages
 	go test ./internal/web/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
 bench-scale: ## measure the resource manager on large clusters

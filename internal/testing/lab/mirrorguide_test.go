@@ -1,89 +1,116 @@
 package lab
 
 import (
-	"maps"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"fangnetz/internal/testing/lab/transcript"
 	"fangnetz/internal/testing/prereq"
 )
 
-// guideValues are the lab's disk and sizes. The lab has the packages already, and no terminal for a password.
-var guideValues = strings.NewReplacer("/dev/sdb", SharedDisk, "20G", "20M", "10G", "8M", "30G", "28M", "apt-get install", "dpkg -s >/dev/null", "-y drbd", "drbd", "-y coro", "coro",
-	"--bmc-user fence", "--bmc-user fence --password-file /root/password")
-
-// TestMirrorGuide types the commands of docs/mirror.md, and compares their output.
+// TestMirrorGuide follows docs/mirror.md, and makes the slips that the product must explain.
 func TestMirrorGuide(t *testing.T) {
 	prereq.Long(t)
-	text, err := os.ReadFile("../../../docs/mirror.md")
-	must(t, err)
-	steps, err := transcript.Parse(string(text))
-	must(t, err)
 	r := newMirrorRig(t, 3)
-	// The guide describes these events in words. Each precedes the first command with that beginning.
-	events := map[string]func(){
-		"host1# cmand arbiter-setup": func() {
-			r.sh(t, r.host1, restToken)
-			r.sh(t, r.Hosts[2], "rm -rf /etc/corosync/qnetd/nssdb; mkdir -p /run/corosync-qnetd")
+	r.both(t, "modprobe nfsv4")
+	var newest ack
+	r.follow(t, manualPage(t, "mirror.md"), map[string]func(){
+		"host1# ccs --change": func() { r.sh(t, r.host1, restToken); r.sh(t, r.Hosts[2], "sync") },
+		"host1# drbdadm primary web": func() {
+			r.sh(t, r.host1, "qemu-img convert -O qcow2 /srv/guest.img web.qcow2; echo '"+counterXML("web", "/dev/drbd0", false)+"' >web.xml")
 		},
-		"host1# ccs --setcman":                      func() { r.sh(t, r.Hosts[2], "corosync-qnetd") },
-		"host1# ccs --addvm":                        func() { r.startOnLocalDisk(t) },
-		"host1# clustat -s vm:web | grep -c 'host1": func() { r.pullCord(t) },
-		"host2# clustat --check":                    func() { r.host2.SetSwitch(Switch{}); r.switchOn(t, r.host2) },
-		"host2# vgcreate":                           func() { r.replaceDisk(t, "") },
+		"host1# ccs --addvm db":     func() { r.startOnLocalDisk(t) },
+		"host1# drbdadm dstate web": func() { r.pullCord(t) },
+		"host2# clustat --check":    func() { r.host2.SetSwitch(Switch{}); r.switchOn(t, r.host2) },
+		"both# lvextend":            func() { r.splitInMaintenance(t); r.bootWithoutWitness(t) },
+		"host2# vgcreate":           func() { r.replaceDisk(t, ""); r.misjudgeVolume(t) },
 		"host2# lvcreate": func() {
-			r.replaceDisk(t, "rm -rf /etc/cluster/* /var/lib/cmand /etc/drbd.d/web.res /etc/corosync/qdevice/net/nssdb /etc/libvirt/qemu/web.xml "+enabledFile)
+			r.replaceDisk(t, "rm -rf /etc/cluster/* /var/lib/cmand /etc/drbd.d/*.res /etc/libvirt/qemu/*.xml "+enabledFile)
 			r.sh(t, r.host2, "vgcreate vms "+SharedDisk)
 		},
-		"host1# clusvcadm -d": func() {
-			r.migrate(t, "web", r.host2)
-			if last := r.writes(t, "web"); last.boot != 2 {
-				t.Errorf("the guest has booted %d times; want only the restart after the pulled cord", last.boot)
+		"host1# clusvcadm --shutdown vm:web": func() { r.backUp(t) },
+		"host1# qemu-img convert -n -t none -O raw /backup": func() {
+			r.judge(t, "web")
+			newest = r.last("web")
+			for _, h := range r.pair {
+				r.check(t, os.Truncate(filepath.Join(h.Logs(), "web.acks"), 0))
 			}
 		},
-	}
-	for _, s := range steps {
-		for beginning, event := range events {
-			if strings.HasPrefix(s.Where+"# "+s.Command, beginning) {
-				event()
-				delete(events, beginning)
+		"host1# clusvcadm --shutdown vm:web &&": func() {
+			if restored := r.writes(t, "web"); restored.count > newest.count {
+				t.Errorf("after the restore, web has made write %d; the backup is older than write %d", restored.count, newest.count)
 			}
-		}
-		for _, h := range r.Hosts {
-			if s.Where == h.Name || s.Where == "both" && h.number < 3 {
-				r.typeStep(t, h, s)
-			}
-		}
+			r.migrate(t, "web", r.host2)
+			r.wantOn(t, r.host2, "web")
+		},
+	})
+	if r.judge(t, "web", "db"); newest.boot != 3 || r.last("db").boot != 2 {
+		t.Errorf("web has booted %d times, and db %d times; want one restart after the blackout, and one of web after the cord", newest.boot, r.last("db").boot)
 	}
-	if r.judge(t, "web"); len(events) > 0 {
-		t.Errorf("the guide no longer has the commands %q", slices.Sorted(maps.Keys(events)))
-	}
-}
-
-// typeStep repeats a command that only shows a state, until that is the guide's.
-func (r *mirrorRig) typeStep(t *testing.T, h *Host, s transcript.Step) {
-	shows := strings.HasPrefix(s.Command, "clustat") || strings.HasPrefix(s.Command, "drbdadm dstate")
-	for deadline := time.Now().Add(emulatedLimit); ; r.sleep(2 * time.Second) {
-		out, err := h.Run(t.Context(), "sh", "-c", "exec 2>&1; "+guideValues.Replace(s.Command))
-		r.check(t, err)
-		if out.Exit == 0 && s.Shows(strings.Split(out.Stdout, "\n")) {
-			t.Logf("%s# %s\n%s", h.Name, s.Command, out.Stdout)
-			return
-		}
-		if !shows || time.Now().After(deadline) {
-			t.Fatalf("docs/mirror.md:%d: %s# %s\nexit status %d:\n%s", s.Line, h.Name, s.Command, out.Exit, out.Stdout)
-		}
-	}
+	r.release(t)
 }
 
 func (r *mirrorRig) startOnLocalDisk(t *testing.T) {
-	r.sh(t, r.host1, "lvcreate -n local -L 8M vms; mkfs.ext4 -q /dev/vms/local; modprobe ext4; mount /dev/vms/local /mnt; cp /srv/guest.img /mnt; echo '"+
-		counterXML("web", "/mnt/guest.img", false)+"' >/tmp/web.xml; virsh define /tmp/web.xml; virsh start web")
+	const images = "/var/lib/libvirt/images"
+	r.sh(t, r.host1, "lvcreate -n local -L 8M vms; mkfs.ext4 -q /dev/vms/local; modprobe ext4; mkdir -p "+images+"; mount /dev/vms/local "+images+"; cp /srv/guest.img "+images+"/db.img; echo '"+
+		counterXML("db", images+"/db.img", false)+"' >/tmp/db.xml; virsh define /tmp/db.xml; virsh start db")
+	r.writes(t, "db")
+}
+
+// splitInMaintenance checks the warning of --maintenance on: only the guest beside the witness continues.
+func (r *mirrorRig) splitInMaintenance(t *testing.T) {
+	r.awaitOrder(t, "web", "db")
+	r.migrate(t, "db", r.host2)
+	t.Log(r.sh(t, r.host1, "clusvcadm --maintenance on 2>&1 | grep 'freezes the disks of vm:.*, vm:.* until'"))
+	r.writeAlone(t)
+	frozen := len(r.acks("db"))
+	if r.sleep(10 * time.Second); len(r.acks("db")) != frozen {
+		t.Error("db writes without a link and without the witness")
+	}
+	r.repair(t)
+	r.wantOn(t, r.host2, "db")
+	r.await(t, r.host1, "clusvcadm --maintenance off")
+	r.awaitOrder(t, "web", "db")
+}
+
+// bootWithoutWitness cuts all power, and brings the third machine back last.
+func (r *mirrorRig) bootWithoutWitness(t *testing.T) {
+	r.both(t, "sync")
+	r.switchOff(t, r.Hosts...)
+	r.switchOn(t, r.pair...)
 	r.writes(t, "web")
+	r.writes(t, "db")
+	r.switchOn(t, r.Hosts[2])
+	r.awaitOrder(t, "web", "db")
+	for _, vm := range []string{"web", "db"} {
+		if r.last(vm).host != r.host1 {
+			r.migrate(t, vm, r.host1)
+		}
+	}
+}
+
+// misjudgeVolume offers a replacement that lacks the last extension, and then a whole disk.
+func (r *mirrorRig) misjudgeVolume(t *testing.T) {
+	t.Log(r.sh(t, r.host2, "vgcreate vms "+SharedDisk+`; lvcreate -n web -L 20M vms
+		fails 'too small.*lvextend -L 28M /dev/vms/web.*nothing was changed' ccs --addmirror web /dev/vms/web
+		test -z "$(wipefs /dev/vms/web)"; vgremove -y vms; pvremove `+SharedDisk))
+	r.both(t, "modprobe loop; truncate -s 8M /tmp/whole; losetup /dev/loop0 /tmp/whole")
+	t.Log(r.sh(t, r.host2, "ccs --addmirror whole /dev/loop0 --dry-run 2>&1 | grep 'is not a logical volume'"))
+}
+
+func (r *mirrorRig) backUp(t *testing.T) {
+	r.sh(t, r.host1, "install /usr/share/doc/fangnetz/backup/vm-backup /usr/local/sbin; mount -t tmpfs tmpfs /var/tmp; clusvcadm --hold vm:web -- vm-backup web /backup/web")
+	r.sleep(20 * time.Second)
+}
+
+// release restarts a released guest with the command that the release has named.
+func (r *mirrorRig) release(t *testing.T) {
+	h := r.last("db").host
+	_, command, _ := strings.Cut(r.sh(t, h, "ccs --releasevm db 2>&1"), "same host: ")
+	r.sh(t, h, "virsh destroy db; until drbdadm role db | grep ^Secondary; do sleep 1; done; fails . virsh start db\n"+command+"\nsleep 7; virsh start db")
+	r.wantOn(t, h, "db")
 }
 
 func (r *mirrorRig) pullCord(t *testing.T) {
@@ -91,8 +118,10 @@ func (r *mirrorRig) pullCord(t *testing.T) {
 	r.both(t, "sync")
 	r.pullCordOf(t, r.host2)
 	began := time.Now()
+	r.wantOn(t, r.host1, "db")
+	t.Logf("db has continued after %.0f s of the hosts' clocks", r.hostSeconds(time.Since(began)))
 	r.wantOn(t, r.host1, "web")
-	t.Logf("the guest has restarted after %.0f s of the hosts' clocks", r.hostSeconds(time.Since(began)))
+	t.Logf("web has restarted after %.0f s of the hosts' clocks", r.hostSeconds(time.Since(began)))
 }
 
 // replaceDisk shuts host2 down, runs a last script there, and boots it with a blank disk.

@@ -264,6 +264,7 @@ func (r *mirrorRig) rebootByHand(t *testing.T) {
 	r.switchOn(t, r.host2)
 	r.sh(t, r.host1, "until "+bothReady+"; do sleep 0.5; done; reboot")
 	r.await(t, r.host1, "clustat --json -s vm:web | grep 'DRBD resource web is resynchronizing'")
+	r.awaitAlarm(t, r.host2, "the shutdown of host1.* waits for that")
 	r.sleep(40 * time.Second)
 	r.wantOn(t, r.host1, "web")
 	r.sh(t, r.host1, "drbdadm resume-sync web")

@@ -29,7 +29,7 @@ export NOTIFY_SOCKET=/run/notify
 dmesg -w >>/var/log/kernel &
 [ ! -e /etc/modules-load.d/softdog.conf ] || modprobe softdog
 [ ! -e /var/log/no-carrier ] || ip addr flush dev eth1
-[ ! -s /etc/fstab ] || { modprobe nfsv4; mount -a; }
+[ ! -s /etc/fstab ] || { modprobe nfsv4; timeout 15 mount -a; }
 vgchange -ay
 /etc/rc.boot libvirtd
 [ ! -e ` + enabledFile + ` ] || /etc/rc.boot cmand
@@ -47,10 +47,15 @@ esac
 
 const mirrorReboot = "#!/bin/sh\nsetsid sh -c 'echo stopping >/run/stopping; systemctl stop cmand; sync; touch /var/log/halted' </dev/null >/dev/null 2>&1 &\n"
 
-// newMirrorRig boots plain hosts. A third one runs only sshd.
-func newMirrorRig(t testing.TB, hosts int) *mirrorRig {
-	r := &mirrorRig{sanRig: newSlowedSANRig(t, hosts, 2)}
+// newMirrorRig boots plain hosts. A third one has an NFS server without exports.
+func newMirrorRig(t testing.TB, hosts int) *mirrorRig { return newSlowedMirrorRig(t, hosts, 2) }
+
+func newSlowedMirrorRig(t testing.TB, hosts, slowdown int) *mirrorRig {
+	r := &mirrorRig{sanRig: newSlowedSANRig(t, hosts, slowdown)}
 	r.pair = r.Hosts[:2]
+	for _, h := range r.Hosts[2:] {
+		r.check(t, errors.Join(h.FitLocalDisk(), h.WriteFile("/etc/rc.local", witnessBoot, 0o755), h.WriteFile("/etc/nfs.conf", exportRoot, 0o644)))
+	}
 	for _, h := range r.pair {
 		r.check(t, errors.Join(h.FitLocalDisk(), os.Remove(h.Path(confFile)), os.Remove(h.Path("/etc/cluster/authkey"))))
 		for path, text := range map[string]string{
@@ -62,7 +67,7 @@ func newMirrorRig(t testing.TB, hosts int) *mirrorRig {
 		r.check(t, h.WriteFile("/root/password", PowerPassword+"\n", 0o600))
 	}
 	r.check(t, r.PowerOn(t.Context()))
-	r.switchOn(t, r.pair...)
+	r.switchOn(t, r.Hosts...)
 	return r
 }
 
@@ -71,33 +76,36 @@ const restToken = "ccs --change totem seqno_unchanged_const=1"
 
 // setUp creates the cluster with the file of ccs --setup.
 func (r *mirrorRig) setUp(t testing.TB, witness string) {
-	r.both(t, "vgcreate vms "+SharedDisk)
-	r.sh(t, r.host1, fmt.Sprintf("ccs --setup pair --second-link --witness %s --bmc-user %s --password-file /root/password %s=%s %s=%s",
-		witness, PowerUser, r.host1.FQDN(), r.host1.PowerAddress(), r.host2.FQDN(), r.host2.PowerAddress()))
+	r.setUpWith(t, "--second-link --witness "+witness)
+}
+
+func (r *mirrorRig) setUpWith(t testing.TB, options string) {
+	r.both(t, "vgs vms || vgcreate vms "+SharedDisk)
+	r.sh(t, r.host1, fmt.Sprintf("ccs --setup pair %s --bmc-user %s --password-file /root/password %s=%s %s=%s",
+		options, PowerUser, r.host1.FQDN(), r.host1.PowerAddress(), r.host2.FQDN(), r.host2.PowerAddress()))
 	r.sh(t, r.host1, restToken)
 }
 
-const loadWatchdog = "modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf"
+// exportRoot has the NFS server take its paths from the third host's disk, because it cannot export 9p.
+const exportRoot = "[exports]\nrootdir=/export\n"
 
-// witnessBoot exports the third host's disk, which also keeps the server's list of clients.
+// witnessBoot starts the kernel's NFS server. The disk also keeps the server's list of clients.
 const witnessBoot = `modprobe ext4; modprobe nfsd; mkdir -p /export
 mount ` + SharedDisk + ` /export || { mkfs.ext4 -q -E lazy_itable_init=0 ` + SharedDisk + ` 32M; mount ` + SharedDisk + ` /export; }
-mkdir -p /export/witness /export/nfs/v4recovery; touch /export/nfs/etab; mount --bind /export/nfs /var/lib/nfs
+mkdir -p /export/srv /export/nfs/v4recovery; touch /export/nfs/etab; mount --bind /export/nfs /var/lib/nfs; mount --bind /export/srv /srv
 mount -t nfsd nfsd /proc/fs/nfsd
-exportfs -o fsid=0,rw,sync,no_root_squash,no_subtree_check '*:/export/witness'
+exportfs -r
 rpc.mountd -N 3
 nfsdcld
 rpc.nfsd -N 3 4
 touch /run/booted
 `
 
-// serveWitness has the third host export a directory with the kernel's NFS server, and returns its mount point.
+// serveWitness shares a directory of the third host as the guide says, and returns its mount point.
 func (r *mirrorRig) serveWitness(t testing.TB) string {
-	server := r.Hosts[2]
-	r.check(t, errors.Join(server.PowerOff(), server.FitLocalDisk(), server.WriteFile("/etc/rc.local", witnessBoot, 0o755)))
-	r.switchOn(t, server)
-	r.both(t, fmt.Sprintf("%s; mkdir -p /srv/witness; echo %s:/ /srv/witness nfs vers=4.2,hard 0 0 >/etc/fstab; modprobe nfsv4; mount -a",
-		loadWatchdog, server.Address(Public)))
+	r.both(t, "modprobe nfsv4")
+	r.follow(t, manualSection(t, "mirror.md", "Share a directory for the witness"), nil)
+	r.sh(t, r.Hosts[2], "sync")
 	return "/srv/witness"
 }
 

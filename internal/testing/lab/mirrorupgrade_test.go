@@ -10,35 +10,46 @@ import (
 )
 
 // TestMirrorUpgrade upgrades the pair with an arbiter that the previous release's guide has set up, and rolls one host
-// back. No guest restarts. After a pulled cord, the survivor's guest still waits for the fencing.
+// back. No guest restarts. After a pulled cord, the survivor's guest still waits for the fencing, until the pair
+// has changed to a witness as the upgrade guide says.
 func TestMirrorUpgrade(t *testing.T) {
 	prereq.Long(t)
 	r := newMirrorRig(t, 3)
 	r.stageReleases(t)
-	r.both(t, installCmand("older")+loadWatchdog)
+	r.both(t, installCmand("older")+"modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf")
 	r.setUp(t, "none")
 	r.addArbiter(t)
 	guests := r.addWebAndDB(t)
-	for _, step := range []struct {
-		host    *Host
-		release string
-	}{{r.host1, "newer"}, {r.host2, "newer"}, {r.host1, "older"}, {r.host1, "newer"}} {
-		r.sh(t, step.host, installCmand(step.release)+killDaemon)
-		r.await(t, step.host, bothReady)
+	replace := func(h *Host, release string) {
+		r.sh(t, h, installCmand(release)+killDaemon)
+		r.await(t, h, bothReady)
 		r.awaitOrder(t, guests...)
-		r.cutAndContinue(t)
-		r.link(t, true)
-		r.awaitOrder(t, guests...)
-		for _, to := range []*Host{r.host2, r.host1} {
-			r.migrate(t, "web", to)
-			r.awaitOrder(t, "web")
-		}
+		t.Run(h.Name+" is "+release, r.cutAndMigrate)
 	}
+	replace(r.host1, "newer")
+	replace(r.host2, "newer")
+	replace(r.host1, "older")
+	replace(r.host1, "newer")
 	for _, vm := range guests {
 		if r.last(vm).boot != 1 {
 			t.Errorf("%s has restarted", vm)
 		}
 	}
+	t.Run("cord", r.waitForFencing)
+	t.Run("witness", r.changeToWitness)
+}
+
+func (r *mirrorRig) cutAndMigrate(t *testing.T) {
+	r.cutAndContinue(t)
+	r.link(t, true)
+	r.awaitOrder(t, "web", "db")
+	for _, to := range []*Host{r.host2, r.host1} {
+		r.migrate(t, "web", to)
+		r.awaitOrder(t, "web")
+	}
+}
+
+func (r *mirrorRig) waitForFencing(t *testing.T) {
 	r.both(t, "sync")
 	daemon, began := len(r.log(r.host1, "cmand.log")), time.Now()
 	r.pullCordOf(t, r.host2)
@@ -50,13 +61,27 @@ func TestMirrorUpgrade(t *testing.T) {
 	}
 	r.wantOn(t, r.host1, "db")
 	r.repair(t)
-	r.awaitOrder(t, guests...)
-	r.judge(t, guests...)
+	r.awaitOrder(t, "web", "db")
+	r.judge(t, "web", "db")
+	r.migrate(t, "db", r.host2)
 }
 
+func (r *mirrorRig) changeToWitness(t *testing.T) {
+	boots := [2]uint32{r.last("web").boot, r.last("db").boot}
+	t.Log(r.sh(t, r.host1, "cmand doctor | grep -A2 'has no witness.*arbiter'"))
+	r.serveWitness(t)
+	r.follow(t, manualSection(t, "upgrade.md", "Give a mirrored pair a witness"), nil)
+	r.sh(t, r.Hosts[2], "pkill corosync-qnetd")
+	if boots != [2]uint32{r.writes(t, "web").boot, r.writes(t, "db").boot} {
+		t.Error("the change to a witness has restarted a guest")
+	}
+	r.outlive(t, 40, func() { r.pullCordOf(t, r.host2) })
+	r.judge(t, "web", "db")
+}
+
+// addArbiter types the commands of the guide of release 0.10.
 func (r *mirrorRig) addArbiter(t *testing.T) {
 	arbiter := r.Hosts[2]
-	r.check(t, arbiter.AwaitSSH(t.Context()))
 	r.sh(t, arbiter, "rm -rf /etc/corosync/qnetd/nssdb; mkdir -p /run/corosync-qnetd")
 	r.sh(t, r.host1, "cmand arbiter-setup "+arbiter.FQDN())
 	r.sh(t, arbiter, "corosync-qnetd")

@@ -28,6 +28,7 @@ rm -f /usr/bin/qemu-system-i386 # libvirtd would probe it
 mkdir /run/lock /run/sshd
 ln -s . /dev/misc # where udev puts DLM's devices
 ln -s /proc/self/fd /dev/fd
+ln -s fd/0 /dev/stdin
 echo 300 >/sys/block/sda/device/timeout
 hostname -F /etc/hostname
 ip addr add %s/24 dev eth0
