@@ -14,6 +14,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/vmrecord"
@@ -87,10 +88,21 @@ func describeLastRun(stdout io.Writer, p paths, service string) {
 }
 
 // admitStart returns an error if libvirt must not start a domain. libvirt passes the text on to its client.
-func admitStart(ctx context.Context, p paths, name, definition string, incoming bool) error {
+func admitStart(ctx context.Context, p paths, name, definition string, incoming bool) (refusal error) {
 	guard := startGuard(p)
 	start := guard.Examine(name, definition)
-	if start == nil || guard.TakeOverride(name) {
+	if start == nil {
+		return nil
+	}
+	hasOwnQEMU := incoming && os.Getenv(startguard.StepVariable) != "prepare"
+	if start.Service == "vm:"+name && !hasOwnQEMU {
+		returned, err := hypervisor.Open(hypervisor.Options{Processes: hypervisor.NewProcesses(p.runDir)}).BeginManualStart(ctx, name)
+		if err != nil {
+			return fmt.Errorf("the cluster refuses this start: %w", err)
+		}
+		defer func() { returned(refusal != nil) }()
+	}
+	if guard.TakeOverride(name) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, guardTime)

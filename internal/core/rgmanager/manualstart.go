@@ -96,10 +96,6 @@ func (m *Manager) manualStartRefusal(s *service, ev ManualStart) string {
 		return place + "; " + reason.New(whyEmigrated, s.name).String()
 	case s.Owner != 0 && s.Owner != ev.From:
 		return place + command
-	case s.Impairment.Discrepancy.Kind == cluster.ForgottenAndReplaced:
-		return place + "; " + s.Impairment.Discrepancy.Detail
-	case s.Impairment.Discrepancy.Kind == cluster.GuestForgotten:
-		return place + "; " + s.Impairment.Discrepancy.Detail + "; to restart it, run 'clusvcadm -R " + s.name + "'"
 	case rival != "":
 		return rival
 	case s.Job != nil && s.Job.Kind != locateOnly || s.DiskMove.Active():

@@ -109,6 +109,26 @@ func (h *Host) marked(c *conn, l *link, name string, start func() error) error {
 	return err
 }
 
+// exitTime is how long a manual start waits for a QEMU that libvirtd has just stopped.
+const exitTime = 2 * time.Second
+
+// BeginManualStart is for libvirt's hook, while another program starts a VM. It returns an error if the host still has
+// that guest's QEMU. Otherwise it marks the start. Unless `returned` says that the start was refused, the mark stays until
+// libvirtd says what became of it.
+func (h *Host) BeginManualStart(ctx context.Context, name string) (returned func(refused bool), _ error) {
+	for deadline := time.Now().Add(exitTime); ; {
+		pid := h.runsOf(name)[name].QEMU
+		if pid == 0 {
+			returned, _ = h.starts.Begin(name, "", true) // libvirtd cannot start a guest without /run either
+			return returned, nil
+		}
+		if time.Now().After(deadline) || wait.Sleep(ctx, exitTime/10) != nil {
+			return nil, fmt.Errorf("vm:%s still runs on this host as process %d, but libvirtd has forgotten it; "+
+				"end any freeze or maintenance mode, and follow the advice of 'clustat --check'", name, pid)
+		}
+	}
+}
+
 // StartEnded asks libvirtd whether the start of a mark is over. It is for the watchdog process, which cannot wait for
 // another cmand to find that out.
 func (h *Host) StartEnded(name string, mark qemuproc.Mark) bool {

@@ -135,3 +135,21 @@ func TestUndoCancellation(t *testing.T) {
 		}
 	}
 }
+
+func TestManualStartBesideAQEMU(t *testing.T) {
+	h := newPair(t).host
+	exits := time.Now().Add(time.Hour)
+	h.runs = func([]string) (map[string]qemuproc.Run, error) {
+		if time.Now().After(exits) {
+			return map[string]qemuproc.Run{"web": {PIDs: []int{7}}}, nil // a user's guest has that name too
+		}
+		return map[string]qemuproc.Run{"web": {QEMU: 42}}, nil
+	}
+	if _, err := h.BeginManualStart(t.Context(), "web"); err == nil || !strings.Contains(err.Error(), "process 42") {
+		t.Errorf("beside a forgotten guest: %v", err)
+	}
+	exits = time.Now().Add(exitTime / 4)
+	if _, err := h.BeginManualStart(t.Context(), "web"); err != nil {
+		t.Errorf("beside a QEMU that is exiting: %v", err)
+	}
+}

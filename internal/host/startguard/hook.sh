@@ -4,6 +4,7 @@
 dir=@DIR@
 name=$1
 mark=$dir/incoming/$name
+export GUARD_STEP="$2"
 
 # After a downgrade, cmand may not know this command. It then exits with 64.
 ask() {

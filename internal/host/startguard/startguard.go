@@ -24,6 +24,9 @@ import (
 // HookFile is the hook. libvirt runs it after a site's /etc/libvirt/hooks/qemu.
 const HookFile = "/etc/libvirt/hooks/qemu.d/fangnetz"
 
+// StepVariable tells the program that the hook runs which step of a start libvirt has reached.
+const StepVariable = "GUARD_STEP"
+
 //go:embed hook.sh
 var hookScript string
 

@@ -47,9 +47,13 @@ type operation string
 
 const (
 	vmStart  operation = "start"
+	byVirsh  operation = "manual start"
 	vmStop   operation = "stop"
 	diskMove operation = "disk move"
 )
+
+// restartByVirsh is faster than the recovery that the cluster would begin.
+const restartByVirsh = "virsh 'destroy vm1; start vm1'"
 
 // stepHook blocks once in the call that /run/hold names.
 const stepHook = `#!/bin/sh
@@ -107,10 +111,14 @@ func (l *switchoverLab) strikeStep(t *testing.T, op operation, at operationStep,
 	switch op {
 	case vmStart:
 		victim = l.peer(victim)
+	case byVirsh:
+		command = restartByVirsh
 	case diskMove:
 		command = fmt.Sprintf("clusvcadm --move-disk vm:vm1 --disk hda --to %s/%d.img", sharePath(l.share.name), time.Now().Unix())
 	}
-	awaitScript(t, victim, command+" --dry-run")
+	if op != byVirsh {
+		awaitScript(t, victim, command+" --dry-run")
+	}
 	release := holdAt(t, victim, at, command)
 	switched := at == unseenPivot || at == forgottenPivot
 	if switched {
@@ -143,6 +151,11 @@ func (l *switchoverLab) strikeStep(t *testing.T, op operation, at operationStep,
 func TestStepsOfAStart(t *testing.T) {
 	prereq.Long(t)
 	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeSteps(t, vmStart, startSteps, stepFaults...)
+}
+
+func TestStepsOfAManualStart(t *testing.T) {
+	prereq.Long(t)
+	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeSteps(t, byVirsh, startSteps, stepFaults...)
 }
 
 func TestStepsOfAStop(t *testing.T) {

@@ -14,19 +14,28 @@ import (
 
 func TestStartOutlivesFencingOfAPair(t *testing.T) {
 	prereq.Long(t)
-	testStartOutlivesFencing(t, 2)
+	testStartOutlivesFencing(t, 2, vmStart)
+}
+
+func TestStartOutlivesFencingByVirsh(t *testing.T) {
+	prereq.Long(t)
+	testStartOutlivesFencing(t, 2, byVirsh)
 }
 
 func TestStartOutlivesFencingOfThree(t *testing.T) {
 	prereq.Long(t)
-	testStartOutlivesFencing(t, 3)
+	testStartOutlivesFencing(t, 3, vmStart)
 }
 
 // testStartOutlivesFencing pulls the one cable of a host's cluster network, storage and BMC during a start.
-func testStartOutlivesFencing(t *testing.T, nodes int) {
+func testStartOutlivesFencing(t *testing.T, nodes int, op operation) {
 	l := newSwitchoverLab(t, rack(t, nodes, programs(t)...), writer{})
-	wasReset := watchReset(l.host2)
-	release := holdAt(t, l.host2, hookStep("prepare"), "clusvcadm -r vm:vm1 -m "+l.host2.ClusterName())
+	wasReset, command := watchReset(l.host2), "clusvcadm -r vm:vm1 -m "+l.host2.ClusterName()
+	if op == byVirsh {
+		shell(t, l.host2, command+" && clusvcadm --sync vm:vm1")
+		command = restartByVirsh
+	}
+	release := holdAt(t, l.host2, hookStep("prepare"), command)
 	l.setPorts(t, false, true, l.host2)
 	setBMCs(t, false, l.host2)
 	release()
@@ -126,6 +135,16 @@ func TestForgottenGuest(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		awaitMatch(t, h, "libvirtd has forgotten it", "clustat", "--check")
 	})
+	p.step(t, "the guard refuses while no status check runs", func(t *testing.T) {
+		defer p.spared(t, p.host2, p.guests[1])()
+		run(t, h, "clusvcadm", "--maintenance", "on")
+		restartLibvirtd(t, p.host2, "vm2", unreadableStatus)
+		wantFailure(t, p.host2, "virsh start vm2", "forgotten")
+		wantFailure(t, p.host2, "cmand guard allow vm2; virsh start vm2", "forgotten")
+		shell(t, h, "clusvcadm --maintenance off")
+		awaitMatch(t, h, "vm:vm2 is impaired.*libvirtd has forgotten it", "clustat", "--check")
+	})
+	run(t, h, "clusvcadm", "-R", "vm:vm2")
 	p.step(t, "a relocation ends it first", func(t *testing.T) {
 		shell(t, h, "clusvcadm -r vm:vm1 -m "+p.host2.ClusterName()+" && ! pgrep -f '[g]uest=vm1,'")
 		p.awaitGuests(t, p.host2, guest)
@@ -169,4 +188,34 @@ func TestAddedBesideACutOffHost(t *testing.T) {
 	awaitOutputWithin(t, witnessDeadline, p.host1, "has ended only managed guests", "sh", "-c", "clustat --check; true")
 	must(t, p.host2.Mend(t.Context(), Cluster))
 	p.awaitGuests(t, p.host2, unmanaged[0])
+}
+
+// TestManualStartsLeaveNoMark starts guests in every way that the guard admits, and then cuts their host off. Its
+// watchdog must end the guests without a reset.
+func TestManualStartsLeaveNoMark(t *testing.T) {
+	prereq.Long(t)
+	l := newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{qcow2: true}, shortOutage...)
+	h := l.host2
+	wasReset := watchReset(h)
+	shell(t, h, "clusvcadm -r vm:vm1 -m "+h.ClusterName())
+	must(t, h.WriteFile("/etc/libvirt/hooks/qemu.d/refuse", "#!/bin/sh\n[ $2 != start -o ! -e /root/refuse ]\n", 0o755))
+	for _, script := range []string{
+		restartByVirsh,
+		"virsh dumpxml vm1 >/root/live.xml; virsh 'destroy vm1; create /root/live.xml'", // as fence_virtd does
+		"clusvcadm -Z vm1; virsh save vm1 /root/saved; virsh restore /root/saved; clusvcadm -U vm1",
+		"clusvcadm -Z vm1; virsh 'snapshot-create-as vm1 s; destroy vm1'; virsh 'snapshot-revert vm1 s; snapshot-delete vm1 s'; clusvcadm -U vm1",
+		"clusvcadm -d vm1; virsh start --paused vm1; virsh backup-begin vm1; while virsh -q domjobinfo vm1 | grep Backup; do sleep 1; done; virsh destroy vm1",
+		"touch /root/refuse; if virsh start vm1; then exit 1; fi; rm /root/refuse",
+		"clusvcadm -e vm1 -m " + h.ClusterName() + "; " + restartByVirsh,
+	} {
+		run(t, h, "sh", "-exc", script)
+		awaitScript(t, h, "[ ! -e /run/cluster/starts/vm1 ]")
+	}
+	setBMCs(t, false, h)
+	l.setPorts(t, false, true, h)
+	awaitService(t, witnessDeadline, "vm:vm1", "started "+l.host1.ClusterName(), l.host1)
+	if wasReset() || len(h.Processes(QEMU("vm1"))) > 0 {
+		t.Error("host2 was reset, or still runs the guest")
+	}
+	l.share.set(t, storageOK, h)
 }
