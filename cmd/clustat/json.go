@@ -58,6 +58,10 @@ type jsonMember struct {
 	Storage     *cluster.Storage  `json:"storage,omitempty"`
 	Capacity    *cluster.Capacity `json:"capacity,omitempty"`
 	Restarting  bool              `json:"restarting,omitempty"` // the members wait for its cmand to restart
+
+	Flapping      bool                  `json:"flapping,omitempty"`
+	BootConflicts cluster.BootConflicts `json:"boot_conflicts,omitempty"`
+	OlderConfig   cluster.OlderConfig   `json:"older_config,omitzero"`
 }
 
 type jsonService struct {
@@ -90,9 +94,10 @@ type jsonService struct {
 	Unready  bool               `json:"unready,omitempty"`
 	Agent    cluster.AgentState `json:"agent,omitempty"`
 
-	Retrying     bool                  `json:"retrying,omitempty"`
-	FaultFencing *cluster.FaultFencing `json:"fault_fencing,omitempty"`
-	Mirrors      []cluster.Mirror      `json:"mirrors,omitempty"`
+	Retrying     bool                 `json:"retrying,omitempty"`
+	FaultFencing *cluster.FaultRemedy `json:"fault_fencing,omitempty"`
+	FaultRestart *cluster.FaultRemedy `json:"fault_restart,omitempty"`
+	Mirrors      []cluster.Mirror     `json:"mirrors,omitempty"`
 }
 
 type jsonMove struct {
@@ -208,7 +213,8 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 	for _, m := range st.Members {
 		if opts.member == nil || *opts.member == m.Name {
 			member = &entry{Member: m}
-			d.Members = append(d.Members, jsonMember{m.Name, m.ID, m.Online, m.Local, m.Configured, m.Manager, m.Master, m.QuorumDevice, m.Drained, m.Problem, m.ClockOffset, m.Storage, m.Capacity, m.Restarting})
+			d.Members = append(d.Members, jsonMember{m.Name, m.ID, m.Online, m.Local, m.Configured, m.Manager, m.Master, m.QuorumDevice, m.Drained, m.Problem, m.ClockOffset, m.Storage, m.Capacity, m.Restarting,
+				m.Flapping, m.BootConflicts, m.OlderConfig})
 		}
 	}
 	var service *cluster.Service
@@ -224,7 +230,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 				d.Services = append(d.Services, jsonService{s.Name, s.State.String(), int(s.State), append([]string{}, s.Flags.Names()...),
 					name(s.Owner), s.Owner, name(s.LastOwner), s.LastOwner, s.Restarts, s.LastTransition, append([]string{}, memberNames(st, s.DuplicateOn)...),
 					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended, move,
-					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Unready, s.Agent, s.Retrying, s.FaultFencing, s.Mirrors})
+					s.Busy, s.DiskMove, s.WaitsFor, s.Booting, s.Unready, s.Agent, s.Retrying, s.FaultFencing, s.FaultRestart, s.Mirrors})
 			}
 		}
 	}

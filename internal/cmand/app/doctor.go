@@ -33,6 +33,7 @@ type visit struct {
 	client   *wire.Client
 	local    bool
 	progress *progress
+	urgent   io.Writer // for what cannot wait for the report
 
 	nodes    []string          // the nodes that were examined
 	findings []cluster.Finding // findings of all nodes; duplicates are not merged yet
@@ -65,7 +66,7 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 			if c.IsSet("socket") {
 				socket = p.socket
 			}
-			v := visit{paths: *p, client: wire.New(socket), local: local, progress: progressOn(c.App.ErrWriter)}
+			v := visit{paths: *p, client: wire.New(socket), local: local, progress: progressOn(c.App.ErrWriter), urgent: c.App.ErrWriter}
 			if err := v.collect(c.Context); err != nil {
 				return err
 			}
@@ -81,6 +82,11 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 // is not running, this process examines only the local node.
 func (v *visit) collect(ctx context.Context) error {
 	st, err := v.client.Status(ctx)
+	for _, s := range st.Services { // the checks of a node with hung storage can outlast the announced time
+		if cmp.Or(s.FaultFencing, s.FaultRestart) != nil && s.Incident != nil {
+			fmt.Fprintln(v.urgent, "Urgent:", s.Incident.Describe(s.Name))
+		}
+	}
 	if err == nil && !v.local {
 		return v.all(ctx, st)
 	}

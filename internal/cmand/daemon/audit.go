@@ -52,6 +52,7 @@ type auditor struct {
 	devices    *fenceCommands
 	proofs     proofFile
 	identities identityFile
+	configs    configWatch
 
 	fencingDue, routesDue chan struct{}
 
@@ -77,6 +78,7 @@ func newAuditor(devices *fenceCommands, o Options) *auditor {
 	a := &auditor{link: devices.link, host: o.Audit, devices: devices, proofs: proofFile{filepath.Join(o.StateDir, "fence-tests.json"), o.Self.BootID},
 		fencingDue: make(chan struct{}, 1), routesDue: make(chan struct{}, 1), identifying: make(chan struct{}, 1)}
 	a.sameMembers, a.endMembers = context.WithCancel(context.Background())
+	a.configs = configWatch{file: o.Config, stateDir: o.StateDir}
 	a.identities = identityFile(filepath.Join(o.StateDir, "bmc-identities.json"))
 	a.current.Host, a.current.BMCs = a.identities.load()
 	var err error
@@ -110,6 +112,7 @@ func (a *auditor) untilNextView(ctx context.Context) (context.Context, context.C
 }
 
 func (a *auditor) startAudits(ctx context.Context) {
+	a.wg.Go(func() { a.watchConfigFile(ctx) })
 	if a.host != nil {
 		a.wg.Go(func() { repeatAudit(ctx, a.routesDue, a.auditRoutes) })
 		a.wg.Go(func() { a.watchBootConflicts(ctx) })
@@ -150,7 +153,7 @@ func (a *auditor) amendAudit(ctx context.Context, change func(*cluster.Audit)) (
 		if m == nil {
 			return nil
 		}
-		own := a.current
+		own := m.SupportedAudit(a.current)
 		if shared = own.Equal(a.sent) && own.Equal(m.Audits()[a.self]); shared {
 			return nil
 		}

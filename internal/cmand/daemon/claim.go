@@ -71,7 +71,7 @@ func (r StoredClaim) Claim(c *conf.Config) (claimed epoch.Epochs, why string) {
 	case r.Latest() == 0 || c == nil || c.Name != r.Cluster:
 		return epoch.Epochs{}, ""
 	case c.Version < r.Version:
-		return epoch.Epochs{Promised: r.Latest()}, fmt.Sprintf("cluster.conf has config_version %d, but version %d was active when this node last had quorum; the other nodes' configuration takes precedence", c.Version, r.Version)
+		return epoch.Epochs{Promised: r.Latest()}, fmt.Sprintf("cluster.conf has config_version %d, but version %d was active when this node last had quorum; a newer configuration on another node takes precedence", c.Version, r.Version)
 	}
 	return r.Epochs, ""
 }

@@ -24,8 +24,8 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 		st.Members[i].Problem = cmp.Or(st.Members[i].Problem, unsavedProblem)
 	}
 	for _, s := range st.Services {
-		if f := s.FaultFencing; f != nil && s.Incident != nil {
-			s.Incident.Cause = strings.TrimSuffix(s.Incident.Cause, ".") + "; " + c.announcement(s.Name, *f)
+		if f := cmp.Or(s.FaultFencing, s.FaultRestart); f != nil && s.Incident != nil {
+			s.Incident.Cause = strings.TrimSuffix(s.Incident.Cause, ".") + "; " + c.announcement(s, *f)
 		}
 	}
 	if c.RidesOutage(now) && !c.Disarmed() {
@@ -115,16 +115,21 @@ func remedy(node string, w *cluster.FencingWait, noDevice bool) string {
 	return cluster.AckAdvice(node)
 }
 
-// announcement says when fault_fencing resets a node, and how to prevent that.
-func (c *Core) announcement(service string, f cluster.FaultFencing) string {
-	when := "as soon as its other services have left"
-	if f.At != 0 {
+// announcement says when the cluster resets a node or switches a guest off, and how to prevent that (I38).
+func (c *Core) announcement(s cluster.Service, f cluster.FaultRemedy) string {
+	what, when := "fault_timeout will switch the guest off hard and restart it", "as soon as its other services have left"
+	if s.FaultFencing != nil {
+		what = "fault_fencing will reset " + c.Conf().NodeName(f.Node)
+	}
+	if f.Overdue {
+		when = "as soon as a disk request of the guest stalls"
+	} else if f.At != 0 {
 		when = "at " + clockTime(time.Unix(f.At, 0)) + " or shortly after, if the fault lasts"
-		if cluster.IsTree(service) {
+		if cluster.IsTree(s.Name) {
 			when += " and killing the users of its file systems does not end it"
 		}
 	}
-	return fmt.Sprintf("fault_fencing will reset %s %s; to prevent that, run %s", c.Conf().NodeName(f.Node), when, f.Command)
+	return fmt.Sprintf("%s %s; to prevent that, run %s", what, when, f.Command)
 }
 
 func clockTime(t time.Time) string { return t.Format(time.TimeOnly) }

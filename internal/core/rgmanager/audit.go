@@ -26,7 +26,7 @@ func (m *Manager) storeTestResults(ev Event) {
 	case FenceChecked:
 		m.fenceChecked(ev)
 	case Audited:
-		m.node(ev.Node).Audit = new(ev.Audit)
+		m.node(ev.Node).Audit = new(m.SupportedAudit(ev.Audit)) // an older member may have joined since it was sent
 	}
 }
 
@@ -43,6 +43,21 @@ func (m *Manager) bootConflicts(n *node) cluster.BootConflicts {
 		return nil
 	}
 	return n.Audit.BootConflicts
+}
+
+// SupportedAudit returns the part of an audit that all members support.
+func (m *Manager) SupportedAudit(a cluster.Audit) cluster.Audit {
+	if m.protocol < featureOlderConfig {
+		a.OlderConfig = cluster.OlderConfig{}
+	}
+	return a
+}
+
+func (m *Manager) olderConfig(n *node) cluster.OlderConfig {
+	if n.Audit == nil || n.Audit.OlderConfig.Active() != m.conf.Version {
+		return cluster.OlderConfig{}
+	}
+	return n.Audit.OlderConfig
 }
 
 // Audits returns the latest audit of each member. Callers must not modify their maps.

@@ -113,7 +113,7 @@ func (m *Manager) supervise() {
 	if !m.Quorate {
 		return
 	}
-	anyProblems, coming := m.anyProblems(), comingFences{m: m}
+	anyProblems, coming := m.anyProblems(), comingRemedies{m: m}
 	for _, s := range m.activeServices() {
 		untroubled := s.State == cluster.Started && s.Impairment.Fault == "" && !anyProblems
 		if untroubled && s.Backoff == (backoff{}) && s.FaultTimer == (Op{}) && !s.Impairment.ProgramFails {

@@ -76,7 +76,7 @@ func (m *Manager) impairedCause(s *service) string {
 	if m.keepsLocks(s) {
 		causes = append(causes, reason.New(whyLocksKept, m.nodeName(s.Owner)).String())
 	}
-	if m.trapped(s) && m.node(s.Owner).Spared != "" {
+	if m.trapped(s) && m.node(s.Owner).Spared != "" && m.fencingObstacle(s.Owner) != "" {
 		causes = append(causes, "the node is not fenced: "+m.node(s.Owner).Spared)
 	}
 	return strings.Join(causes, "; ")

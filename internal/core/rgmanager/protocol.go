@@ -13,6 +13,7 @@ const (
 	featureStaleReplicas  = 18 // with a witness, the intent lists the DRBD replicas of a lost node as stale
 	featureReplicaDetails = 18 // the members report suspended I/O, and the rest of a resynchronization
 	featureResyncWait     = 18 // a host shutdown waits for the resynchronization of its VMs
+	featureOlderConfig    = 18 // an audit reports a cluster.conf that is older than the active one
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -35,5 +36,8 @@ func (m *Manager) dropProtocol18() {
 	for id, n := range m.allNodes {
 		n.HeedsStale, n.Health.Replicas = false, m.SupportedReplicas(n.Health.Replicas)
 		m.stopTimer(connectTimer, id)
+		if n.Audit != nil {
+			n.Audit = new(m.SupportedAudit(*n.Audit))
+		}
 	}
 }

@@ -33,7 +33,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			Known: configured || n.Online || n.isMember(), Online: n.Online, Local: id == local, Manager: n.isMember() && !n.leaves() && !m.excluded(id),
 			Drained: n.Drained, Problem: cmp.Or(m.memberProblem(id), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
 			NeededForQuorum: m.stopsCluster(id), Restarting: n.Restarting, Flapping: m.flaps(n), LeftRunning: m.holdingOrphans(id),
-			Damage: n.damage(), BootConflicts: m.bootConflicts(n)})
+			Damage: n.damage(), BootConflicts: m.bootConflicts(n), OlderConfig: m.olderConfig(n)})
 		m.showStorage(&st.Members[len(st.Members)-1])
 	}
 	for _, n := range m.conf.Nodes {
@@ -59,7 +59,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			st.Fencing = append(st.Fencing, f)
 		}
 	}
-	online, anyProblems, coming := m.eligible(), m.anyProblems(), comingFences{m: m}
+	online, anyProblems, coming := m.eligible(), m.anyProblems(), comingRemedies{m: m}
 	mirroring := m.nodesWhere((*node).hasReplicas)
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
@@ -84,9 +84,10 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			svc.Discrepancy = s.Impairment.Discrepancy.Kind
 		}
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
-		svc.FaultFencing, svc.Mirrors = coming.of(s), m.mirrorsOf(s, mirroring)
+		svc.Mirrors = m.mirrorsOf(s, mirroring)
 		st.Services = append(st.Services, svc)
 	}
+	coming.show(st.Services)
 	return st
 }
 

@@ -49,6 +49,7 @@ const (
 	NodeFlapping    Code = "node_flapping"
 	ClockWrong      Code = "clock_wrong"
 	BootConflict    Code = "boot_conflict"
+	ConfigOlder     Code = "config_older"
 	OutageInactive  Code = "outage_timeout_inactive"
 	HeuristicFails  Code = "heuristic_fails"
 	NoSharedStorage Code = "storage_unavailable"
@@ -135,6 +136,7 @@ var Kinds = []Kind{
 	{LinkDown, Warning, IncidentDelay, transient, "Repair the link while the cluster uses the others.", "corosync-cfgtool -s", ofNode},
 	{ClockWrong, Warning, bootDelay, transient, "Synchronize its clock.", "chronyc makestep || systemctl restart systemd-timesyncd", ofCluster},
 	{BootConflict, Warning, defectDelay, lasting, "Disable these units before the node boots again. That stops no guest.", "", ofCluster},
+	{ConfigOlder, Warning, defectDelay, lasting, "Restore the file. If a tool such as Puppet has replaced it, give that tool the active version too.", "", ofCluster},
 	{OutageInactive, Warning, bootDelay, transient, "Fix the cause. Until then, a network outage stops the guests.", "", ofNode},
 	{HeuristicFails, Notice, 0, lasting, "Repair what the heuristic tests.", "tail /var/log/cluster/qdiskd.log", ofNode},
 	{NoSharedStorage, Notice, 0, lasting, "Install what is missing, or remove the storage from the configuration.", "", ofCluster},

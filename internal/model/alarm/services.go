@@ -105,6 +105,9 @@ func (l *lister) incident(s cluster.Service) {
 		a.Action = "Resume it to let it continue. The cluster resumes it only to shut it down."
 	case s.Retrying && a.Code == ServiceDown:
 		a.Action, a.Command = "Fix the cause. The start is repeated automatically.", ""
+	case s.FaultRestart != nil, s.FaultFencing != nil && a.Code == ServiceImpaired:
+		a.Action = "Repair the storage, the network or the guest before that. A frozen VM is neither resumed nor restarted, so run clusvcadm -U " +
+			cluster.ShellWord(s.Name) + " after the repair."
 	case s.Agent == cluster.AgentSilent && a.Code == ServiceImpaired:
 		a.Action = "The cluster restarts a hung guest after fault_timeout, by default a minute. To act sooner, look at its console and reset it."
 	}

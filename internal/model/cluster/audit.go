@@ -21,13 +21,14 @@ type Audit struct {
 	Damage []Damage `json:",omitempty"`
 	// BootConflicts is what the node would start at its next boot.
 	BootConflicts BootConflicts `json:",omitempty"`
+	OlderConfig   OlderConfig   `json:",omitzero" since:"18"`
 }
 
 // Equal reports whether two audits are identical.
 func (a Audit) Equal(b Audit) bool {
 	sameResults := maps.Equal(a.BMCs, b.BMCs) && maps.Equal(a.Tests, b.Tests) && maps.Equal(a.Paths, b.Paths) && slices.Equal(a.Damage, b.Damage)
 	sameHost := a.Host == b.Host && a.HostUUID == b.HostUUID && slices.Equal(a.BootConflicts, b.BootConflicts)
-	return sameResults && sameHost && a.Testing == b.Testing
+	return sameResults && sameHost && a.Testing == b.Testing && a.OlderConfig == b.OlderConfig
 }
 
 // Identity tells one machine from another. A field is empty if it cannot be read.

@@ -131,6 +131,8 @@ type Member struct {
 	Damage []Damage `json:"damage,omitempty"`
 	// BootConflicts is the node's latest report, also while it is offline.
 	BootConflicts BootConflicts `json:"boot_conflicts,omitempty"`
+	// OlderConfig is the node's latest report, until the next update.
+	OlderConfig OlderConfig `json:"older_config,omitzero"`
 	// Restarting is set while the members wait for the node's cmand to restart. Its services keep running.
 	Restarting bool `json:"restarting,omitempty"`
 	// Problem explains why the node gets no services although its cmand is running, such as failed
@@ -193,7 +195,9 @@ type Service struct {
 	Stranded   bool   `json:"stranded,omitempty"`
 	StrandedBy string `json:"stranded_by,omitempty"`
 	// FaultFencing is set while fault_fencing is about to fence the service's node because of it.
-	FaultFencing *FaultFencing `json:"fault_fencing,omitempty"`
+	FaultFencing *FaultRemedy `json:"fault_fencing,omitempty"`
+	// FaultRestart is set while fault_timeout is about to switch the guest off, in order to restart it.
+	FaultRestart *FaultRemedy `json:"fault_restart,omitempty"`
 	// Size is the memory and CPU count of the VM, or the total of all VMs inside the service.
 	Size Size `json:"size,omitzero"`
 	// PendingMove is set while the service waits to leave its node, or to return to the node that it had to leave.
@@ -216,12 +220,14 @@ type Service struct {
 	VMs []string `json:"vms,omitempty"`
 }
 
-// FaultFencing announces that a node will be fenced, because it can neither run nor stop a service.
-type FaultFencing struct {
+// FaultRemedy announces that a node will be fenced, or a guest switched off there, if the fault of a service lasts.
+type FaultRemedy struct {
 	Node NodeID `json:"node_id"`
-	// At is the earliest time, in seconds since the epoch. It is 0 once the node's other services are leaving.
+	// At is the earliest time, in seconds since the epoch. It is 0 with Overdue, and once the node's other services are leaving.
 	At int64 `json:"at,omitempty"`
-	// Command prevents the fencing.
+	// Overdue is set if that time has passed beside an idle guest. The remedy follows as soon as the guest stalls.
+	Overdue bool `json:"overdue,omitempty"`
+	// Command prevents the remedy.
 	Command string `json:"command"`
 }
 

@@ -61,7 +61,10 @@ var faults = map[alarm.Code]func(pair){
 	alarm.FencingFailed: func(p pair) {
 		p.st.Fencing = []cluster.Fencing{{Node: 2, Attempts: 1, LastError: "no route"}}
 	},
-	alarm.Duplicate:       func(p pair) { p.vm.DuplicateOn = cluster.NodeIDs{1, 2} },
+	alarm.Duplicate: func(p pair) { p.vm.DuplicateOn = cluster.NodeIDs{1, 2} },
+	alarm.ConfigOlder: func(p pair) {
+		p.peer.OlderConfig = cluster.OlderConfig{File: "/etc/cluster/cluster.conf", Version: 1, Newer: 2, Copy: "/var/lib/cmand/config/2.conf"}
+	},
 	alarm.BootConflict:    func(p pair) { p.peer.BootConflicts = cluster.BootConflicts{"corosync", "pacemaker"} },
 	alarm.DataDamaged:     func(p pair) { p.peer.Damage = []cluster.Damage{{Service: "vm:a", Text: "a cause"}} },
 	alarm.ServiceDown:     incident(cluster.IncidentDown, cluster.Stopped),

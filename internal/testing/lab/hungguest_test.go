@@ -29,6 +29,8 @@ func TestHungGuest(t *testing.T) {
 		p.inGuest(t, "app", idleGuest+"killall qemu-ga")
 		owner := p.inGuest(t, "dc", "echo 0 >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger")
 		panicked := time.Now().Add(time.Second)
+		at, _ := awaitAnnouncement(t, p.host1, "switch the guest off")
+		wantEndAt(t, owner, "dc", at)
 		e := awaitEntry(t, p.host1, "dc", "recover", panicked)
 		p.owner(t, "dc")
 		t.Logf("after the panic, the VM is started in %v, and its agent answers in %v", e.end().Sub(panicked), time.Since(panicked))
