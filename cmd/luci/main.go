@@ -20,6 +20,7 @@ import (
 	"syscall"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/web/login"
 	"fangnetz/internal/web/luci"
 	"fangnetz/internal/web/metrics"
 
@@ -67,6 +68,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		Commands: []*cli.Command{{
 			Name: "login", Usage: "run the authentication service (requires root)", HideHelpCommand: true, OnUsageError: usage,
 			Action: checked(func(ctx context.Context) error { return luci.ServeLogins(ctx, o.LoginSocket, log) }),
+		}, {
+			Name: "check-login", Hidden: true, HideHelpCommand: true, OnUsageError: usage, Action: func(*cli.Context) error { return login.Check() },
 		}, {
 			Name: "metrics", Usage: "print the metrics, or write them to a file for node_exporter", ArgsUsage: "[FILE]", HideHelpCommand: true, OnUsageError: usage,
 			Action: func(c *cli.Context) error {

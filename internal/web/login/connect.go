@@ -37,17 +37,17 @@ const unchanged = ^uintptr(0)
 // root's, so that the user cannot send signals to the process.
 func (who *identity) dial(path string) (int, error) {
 	var groups unsafe.Pointer
-	if len(who.groups) > 0 {
-		groups = unsafe.Pointer(&who.groups[0])
+	if len(who.Groups) > 0 {
+		groups = unsafe.Pointer(&who.Groups[0])
 	}
-	if _, _, errno := unix.RawSyscall(unix.SYS_SETGROUPS, uintptr(len(who.groups)), uintptr(groups), 0); errno != 0 {
-		return -1, fmt.Errorf("cannot switch to the groups of %s: %w", who.name, errno)
+	if _, _, errno := unix.RawSyscall(unix.SYS_SETGROUPS, uintptr(len(who.Groups)), uintptr(groups), 0); errno != 0 {
+		return -1, fmt.Errorf("cannot switch to the groups of %s: %w", who.Name, errno)
 	}
-	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESGID, unchanged, uintptr(who.gid), unchanged); errno != 0 {
-		return -1, fmt.Errorf("cannot switch to the group of %s: %w", who.name, errno)
+	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESGID, unchanged, uintptr(who.GID), unchanged); errno != 0 {
+		return -1, fmt.Errorf("cannot switch to the group of %s: %w", who.Name, errno)
 	}
-	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, unchanged, uintptr(who.uid), unchanged); errno != 0 {
-		return -1, fmt.Errorf("cannot switch to user %s: %w", who.name, errno)
+	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, unchanged, uintptr(who.UID), unchanged); errno != 0 {
+		return -1, fmt.Errorf("cannot switch to user %s: %w", who.Name, errno)
 	}
 	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {

@@ -33,7 +33,7 @@ func TestOnlyTheWebServerMayAsk(t *testing.T) {
 		client uint32
 		want   bool
 	}{{65534, 998, false}, {998, 998, true}, {0, 998, true}} {
-		fd, err := (&identity{name: "caller", uid: c.caller, gid: c.caller}).connect(dir + "/s")
+		fd, err := (&identity{Name: "caller", UID: c.caller, GID: c.caller}).connect(dir + "/s")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -35,7 +35,8 @@ func start(t *testing.T, rules, cmand string, client uint32) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &login.Server{Service: "luci", ConfDir: dir, Cmand: cmand, Client: client, Log: slog.New(slog.DiscardHandler)}
+	s := &login.Server{Service: "luci", ConfDir: dir, Cmand: cmand, Client: client, Log: slog.New(slog.DiscardHandler),
+		Checker: []string{"/proc/self/exe", "check-login"}}
 	ended := make(chan error)
 	go func() { ended <- s.Serve(l) }()
 	t.Cleanup(func() {

@@ -10,15 +10,10 @@ package login
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
-	"os/user"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/msteinert/pam/v2"
 	"golang.org/x/sys/unix"
 )
 
@@ -58,6 +53,7 @@ type Server struct {
 	Cmand   string // path of cmand's socket
 	Client  uint32 // UID that may send requests, in addition to root
 	Log     *slog.Logger
+	Checker []string // the command that calls Check
 }
 
 // Serve handles connections on l, a socket of type SOCK_SEQPACKET, until l is closed.
@@ -115,7 +111,7 @@ func (s *Server) session(c *net.UnixConn, checks chan struct{}) {
 		send(c, answer{Error: "too many logins are in progress; try again later"}, nil)
 		return
 	}
-	who, err := s.check(a)
+	who, err := s.checkApart(c, a)
 	<-checks
 	c.SetDeadline(time.Now().Add(Lifetime))
 	if err != nil {
@@ -123,13 +119,13 @@ func (s *Server) session(c *net.UnixConn, checks chan struct{}) {
 		send(c, answer{Error: ErrRefused.Error(), Expired: errors.Is(err, ErrExpired)}, nil)
 		return
 	}
-	s.Log.Info("login", "user", who.name, "address", a.Address)
-	if send(c, answer{User: who.name}, nil) != nil {
+	s.Log.Info("login", "user", who.Name, "address", a.Address)
+	if send(c, answer{User: who.Name}, nil) != nil {
 		return
 	}
 	for {
 		if n, err := c.Read(buf); err != nil || n == 0 {
-			s.Log.Info("logout", "user", who.name, "address", a.Address)
+			s.Log.Info("logout", "user", who.Name, "address", a.Address)
 			return
 		}
 		fd, err := who.connect(s.Cmand)
@@ -151,90 +147,4 @@ func send(c *net.UnixConn, a answer, rights []byte) error {
 		_, _, err = c.WriteMsgUnix(text, rights, nil)
 	}
 	return err
-}
-
-// conversation answers PAM's prompts. The first hidden one gets the password, and every later one the code, if there is one.
-func (a attempt) conversation() func(pam.Style, string) (string, error) {
-	passwordGiven := false
-	return func(style pam.Style, _ string) (string, error) {
-		switch {
-		case style != pam.PromptEchoOff && style != pam.PromptEchoOn:
-			return "", nil
-		case passwordGiven && a.Code != "":
-			return a.Code, nil
-		case style == pam.PromptEchoOn:
-			return a.User, nil
-		}
-		passwordGiven = true
-		return a.Password, nil
-	}
-}
-
-// check uses PAM to verify the password, the code, and that the account may be used.
-func (s *Server) check(a attempt) (*identity, error) {
-	if a.User == "" || strings.ContainsRune(a.User+a.Password+a.Code, 0) { // C would truncate the string at a NUL
-		return nil, errors.New("empty or invalid user name")
-	}
-	respond := a.conversation()
-	var t *pam.Transaction
-	var err error
-	if s.ConfDir != "" {
-		t, err = pam.StartConfDir(s.Service, a.User, pam.ConversationFunc(respond), s.ConfDir)
-	} else {
-		t, err = pam.StartFunc(s.Service, a.User, respond)
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer t.End()
-	if err := errors.Join(t.SetItem(pam.Rhost, a.Address), t.SetItem(pam.Tty, "luci")); err != nil {
-		return nil, err
-	}
-	if err := t.Authenticate(pam.DisallowNullAuthtok | pam.Silent); err != nil {
-		return nil, err
-	}
-	if err := t.AcctMgmt(pam.DisallowNullAuthtok | pam.Silent); errors.Is(err, pam.ErrNewAuthtokReqd) {
-		return nil, ErrExpired
-	} else if err != nil {
-		return nil, err
-	}
-	name, err := t.GetItem(pam.User) // a PAM module may have changed the name
-	if err != nil {
-		return nil, err
-	}
-	return identify(name)
-}
-
-// identity holds a user's name and kernel credentials.
-type identity struct {
-	name   string
-	uid    int
-	gid    int
-	groups []uint32 // primary and supplementary groups
-}
-
-func identify(name string) (*identity, error) {
-	u, err := user.Lookup(name)
-	if err != nil {
-		return nil, err
-	}
-	who := &identity{name: u.Username}
-	if who.uid, err = strconv.Atoi(u.Uid); err != nil {
-		return nil, err
-	}
-	if who.gid, err = strconv.Atoi(u.Gid); err != nil {
-		return nil, err
-	}
-	ids, err := u.GroupIds()
-	if err != nil {
-		return nil, fmt.Errorf("cannot look up the groups of %s: %v", name, err)
-	}
-	for _, id := range ids {
-		n, err := strconv.ParseUint(id, 10, 32)
-		if err != nil {
-			return nil, err
-		}
-		who.groups = append(who.groups, uint32(n))
-	}
-	return who, nil
 }

@@ -34,7 +34,8 @@ func ServeLogins(ctx context.Context, path string, log *slog.Logger) error {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { l.Close() })()
-	s := &login.Server{Service: "luci", Cmand: cmp.Or(os.Getenv("CMAND_SOCKET"), wire.Socket), Client: uint32(uid), Log: log}
+	s := &login.Server{Service: "luci", Cmand: cmp.Or(os.Getenv("CMAND_SOCKET"), wire.Socket), Client: uint32(uid), Log: log,
+		Checker: []string{"/proc/self/exe", "check-login"}} // this release, even after an upgrade
 	return s.Serve(l)
 }
 

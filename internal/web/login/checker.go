@@ -1,0 +1,79 @@
+package login
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/sys/proc"
+)
+
+// PAM runs in a process of its own for each login. A module may crash or hang. It may also change the IDs of all threads,
+// and the C library aborts if that fails in a thread that identity.dial has changed.
+
+// checkTime is the timeout of that process. It ends earlier if the web server gives up.
+const checkTime = 2 * time.Minute
+
+// question is the checker's standard input.
+type question struct {
+	Service, ConfDir string
+	Attempt          attempt
+}
+
+// verdict is the checker's standard output.
+type verdict struct {
+	Who     *identity
+	Error   string
+	Expired bool
+}
+
+// checkApart has the checker decide an attempt that has arrived on c.
+func (s *Server) checkApart(c *net.UnixConn, a attempt) (*identity, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), checkTime)
+	defer cancel()
+	c.SetDeadline(time.Time{})
+	hungUp := make(chan struct{})
+	go func() {
+		defer close(hungUp)
+		c.Read(make([]byte, 1)) // the web server sends nothing before the answer
+		cancel()
+	}()
+	defer func() { c.SetReadDeadline(time.Unix(1, 0)); <-hungUp }()
+
+	text, _ := json.Marshal(question{s.Service, s.ConfDir, a}) // strings cannot fail
+	cmd, output := exec.Command(s.Checker[0], s.Checker[1:]...), proc.Head(1<<20)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(text), output, os.Stderr, append(os.Environ(), "GOMAXPROCS=1")
+	var v verdict
+	switch err := cmp.Or(proc.Run(ctx, cmd), json.Unmarshal([]byte(output.Raw()), &v)); {
+	case err != nil:
+		return nil, errors.Join(errors.New("PAM has crashed or timed out"), err)
+	case v.Expired:
+		return nil, ErrExpired
+	case v.Who == nil:
+		return nil, errors.New(v.Error)
+	}
+	return v.Who, nil
+}
+
+// Check is the main function of Server.Checker. Whatever a module prints goes to standard error.
+func Check() error {
+	var q question
+	answer, err := unix.FcntlInt(os.Stdout.Fd(), unix.F_DUPFD_CLOEXEC, 3)
+	if err := errors.Join(err, unix.Dup3(unix.Stderr, unix.Stdout, 0), json.NewDecoder(os.Stdin).Decode(&q)); err != nil {
+		return err
+	}
+	who, err := q.check()
+	v := verdict{Who: who}
+	if err != nil {
+		v = verdict{Error: err.Error(), Expired: errors.Is(err, ErrExpired)}
+	}
+	return json.NewEncoder(os.NewFile(uintptr(answer), "answer")).Encode(v)
+}
