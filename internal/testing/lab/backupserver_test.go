@@ -100,6 +100,7 @@ func TestBackupServerFaults(t *testing.T) {
 			t.Fatalf("the backup: %+v", out)
 		}
 	})
+	p.step(t, "a busy guest beside a healthy server", p.retryOnServer)
 	for _, signal := range []string{"TERM", "KILL"} {
 		p.step(t, "SIG"+signal+" during a hang", func(t *testing.T) {
 			result := p.beginHung(t)
@@ -128,6 +129,39 @@ func TestBackupServerFaults(t *testing.T) {
 		shell(t, p.host1, "virsh 'backup-begin web /root/push.xml; blockjob web vdb --bandwidth 1' && touch /var/tmp/vm-backup.$(virsh domuuid web).old")
 		shell(t, p.host1, backupOfWeb+` && [ -z "$(ls /var/tmp)" ] && qemu-img compare /srv/backup/web/current/vdb.qcow2 -U `+lunPath("spare"))
 	})
+}
+
+// waitingCopy stands in for qemu-img. It lets the guest write before the copy begins.
+const waitingCopy = "#!/bin/sh\ntouch /root/copies; until [ -e /root/written ]; do sleep 0.1; done\nexec /usr/bin/qemu-img \"$@\"\n"
+
+func (p backupSite) retryOnServer(t *testing.T) {
+	must(t, p.host1.WriteFile("/root/waiting/qemu-img", waitingCopy, 0o755))
+	backUp := func(environment string, hang time.Duration) Output {
+		shell(t, p.host1, "rm -f /root/copies /root/written")
+		result := inBackground(t, p.host1, environment+" PATH=/root/waiting:$PATH "+backupOfWeb)
+		awaitScript(t, p.host1, "test -e /root/copies")
+		if hang > 0 {
+			p.server.set(t, storageHung, p.host1)
+			time.Sleep(hang)
+			p.server.set(t, storageOK, p.host1)
+		}
+		for offset := 0; offset < 200; offset += 10 {
+			p.overwrite(t, offset, 10)
+			time.Sleep(100 * time.Millisecond)
+		}
+		shell(t, p.host1, "sleep 3; touch /root/written")
+		return result()
+	}
+	if out := backUp("", 0); out.Exit != 0 || !strings.Contains(out.Stderr, "the writes of web now wait for that server") {
+		t.Fatalf("the backup: %+v", out)
+	}
+	shell(t, p.host1, "qemu-img compare /srv/backup/web/current/vdb.qcow2 -U "+lunPath("spare")+" && ! ls -A /var/tmp /srv/backup/web | grep 'vm-backup\\|probe'")
+	for why, out := range map[string]Output{"an explicit directory": backUp("VM_BACKUP_SCRATCH=/var/tmp", 0), "an earlier hang": backUp("", 8*time.Second)} {
+		if out.Exit == 0 || strings.Contains(out.Stderr, "trying again") {
+			t.Errorf("with %s: %+v", why, out)
+		}
+	}
+	p.awaitJobEnd(t)
 }
 
 func (p backupSite) longHang(t *testing.T) {
