@@ -174,6 +174,9 @@ func TestFaults(t *testing.T) {
 			f.outputs["drbdsetup events2"] = "exists device name:bare minor:0\nexists device name:bare minor:1\nexists device name:safe minor:2\nexists -\n"
 			f.outputs["drbdsetup show bare"], f.outputs["drbdsetup show safe"] = "resource bare {\n}\n", "disk {\n    fencing         \tresource-and-stonith;\n}\n"
 		}, "warning drbd resource bare has no fencing policy"},
+		"an old watchdog process": {func(f *fixture) {
+			f.host.Watchdog = func(context.Context) (watchdog.Armed, error) { return watchdog.Armed{Starts: true}, nil }
+		}, "advice releases the watchdog process is from release 0.10 or earlier"},
 		"DRBD 9": {func(f *fixture) {
 			f.files["/proc/drbd"] = ""
 			f.outputs["drbdsetup events2"], f.outputs["drbdadm --version"] = "exists -\n", "DRBD_KERNEL_VERSION=9.2.12\n"

@@ -1,8 +1,11 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"regexp"
+
+	"fangnetz/internal/model/cluster"
 )
 
 var quotedNumber = regexp.MustCompile(`version '([^']+)'`)
@@ -14,6 +17,7 @@ func releases(ctx context.Context, h *host, out *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
 	}
+	watchdogRelease(ctx, h, out)
 	text, err := h.Run(ctx, "corosync", "-v")
 	if err != nil {
 		out.fault("apt-get install corosync || dnf install corosync", "corosync cannot be started: %v", err)
@@ -26,4 +30,16 @@ func releases(ctx context.Context, h *host, out *notes) error {
 		out.fact("release", "corosync", m[1])
 	}
 	return nil
+}
+
+// watchdogRelease reports a watchdog process that has outlived an upgrade. cmand replaces it only while the node runs nothing.
+func watchdogRelease(ctx context.Context, h *host, out *notes) {
+	if h.Watchdog == nil {
+		return
+	}
+	if armed, err := h.Watchdog(ctx); err == nil && armed.Release != h.Release { // the check "cmand" reports a stopped node
+		node := cluster.ShellWord(h.Node.Name)
+		out.advise("clusvcadm --drain "+node+" && systemctl restart cmand && clusvcadm --undrain "+node+" # or reboot the node",
+			"the watchdog process is from release %s, and cmand from %s, so its corrections are not in effect yet", cmp.Or(armed.Release, "0.10 or earlier"), h.Release)
+	}
 }

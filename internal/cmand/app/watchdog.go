@@ -89,8 +89,8 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, local cluster.No
 		return nil, err
 	}
 	g := &watchdogProcess{Client: client, leases: leases, local: local, Processes: processes(p), device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
-	if err = g.configure(ctx, c); err == nil && !g.armed.Starts && g.runsNothing() {
-		// The running watchdog process is from an earlier release. Replacing it disarms the node for a moment.
+	if err = g.configure(ctx, c); err == nil && g.armed.Release != version && g.runsNothing() {
+		// The running watchdog process is from another release. Replacing it disarms the node for a moment.
 		if err = g.Disarm(ctx); err != nil {
 			return nil, err
 		}
@@ -252,7 +252,7 @@ func watchdogCommand(stderr io.Writer) *cli.Command {
 			if err != nil {
 				log.Warn("cannot fully protect the watchdog process; memory or CPU pressure could delay self-fencing", "err", err)
 			}
-			return watchdog.Serve(context.Background(), watchdog.Options{Socket: c.Args().First(), Log: log.Info, Warn: log.Warn, OpenRing: observeRing,
+			return watchdog.Serve(context.Background(), watchdog.Options{Socket: c.Args().First(), Release: version, Log: log.Info, Warn: log.Warn, OpenRing: observeRing,
 				Lockspaces: storage.Local().HeldLockspaces, StartEnded: hypervisor.Open(hypervisor.Options{}).StartEnded})
 		},
 	}

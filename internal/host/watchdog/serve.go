@@ -17,6 +17,8 @@ type Options struct {
 	// Socket is the path on which Serve listens for cmand. Only root and the process's own user may
 	// connect.
 	Socket string
+	// Release is reported in Armed.
+	Release string
 	// Log and Warn may be slow. Messages are dropped if they cannot keep up.
 	Log, Warn func(text string, args ...any)
 

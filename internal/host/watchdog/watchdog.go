@@ -63,8 +63,10 @@ type Armed struct {
 	// Verifies reports whether the process asks the driver what it will do, and knows Leases.Keep. A process of
 	// release 0.6 does neither.
 	Verifies bool `json:"verifies,omitempty"`
-	// Starts reports whether an unanswered start counts as running. A process of release 0.9 ignores it.
+	// Starts is always set. After a rollback, cmand 0.10 reads it as the sign of a current process.
 	Starts bool `json:"starts,omitempty"`
+	// Release is that of the process. It is empty up to release 0.10.
+	Release string `json:"release,omitempty"`
 	// DeviceTimeout is the timeout that the driver applied, or 0 without a device.
 	DeviceTimeout time.Duration `json:"device_timeout"`
 	// Lockspaces reports whether a DLM lockspace counts as running.
