@@ -43,7 +43,7 @@ func TestCriterionKeepsItsFailures(t *testing.T) {
 	broken = "I15"
 	run("fourth", 0, 2)
 	l := run("fifth", 0, 2)
-	if first := l.Rounds[0]; first.Short != 3 || first.Others["I10"] != 1 || l.Rounds[1].Short != 1 || l.Rounds[1].Code != "fourth" {
+	if first := l.Rounds[0]; first.Short != 3 || first.Others["I10"] != 1 || len(first.OtherSeeds) != 1 || l.Rounds[1].Short != 1 || l.Rounds[1].Code != "fourth" {
 		t.Errorf("the rounds are %v; want each schedule once, and one failure of I10", l.Rounds)
 	}
 }
