@@ -52,8 +52,8 @@ const (
 	diskMove operation = "disk move"
 )
 
-// restartByVirsh is faster than the recovery that the cluster would begin.
-const restartByVirsh = "virsh 'destroy vm1; start vm1'"
+// restartByVirsh is faster than the recovery that the cluster would begin. With an option, virsh makes the same call as cmand.
+const restartByVirsh = "virsh 'destroy vm1; start --force-boot vm1'"
 
 // stepHook blocks once in the call that /run/hold names.
 const stepHook = `#!/bin/sh
