@@ -350,6 +350,7 @@ func TestSharedProblemIsOneFinding(t *testing.T) {
 
 func withWatchdog(armed watchdog.Armed) func(*fixture) {
 	return func(f *fixture) {
+		armed.Release = "1.0" // as cmand's
 		f.host.Watchdog = func(context.Context) (watchdog.Armed, error) { return armed, nil }
 	}
 }

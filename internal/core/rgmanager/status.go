@@ -43,23 +43,14 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		st.Members[i].Problem = m.StaleProblem()
 	}
 	for _, id := range m.nodeIDs() {
-		n := m.node(id)
 		if m.conf.NodeByID(id) == nil {
 			member(id, m.nodeName(id), false)
 		}
-		if v := n.Victim; n.victim() {
-			f := cluster.Fencing{Node: id, Since: m.Shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String(), Running: m.foundRunning(id)}
-			f.NoDevice = !slices.ContainsFunc(m.methods(id), m.usesDevice)
-			for _, a := range v.Tried {
-				f.Tried = append(f.Tried, a.shown())
-			}
-			if n.State == fencing || n.State == fenceClaimed {
-				f.By = v.By
-			}
-			st.Fencing = append(st.Fencing, f)
+		if m.node(id).victim() {
+			st.Fencing = append(st.Fencing, m.fencingStatus(id))
 		}
 	}
-	online, anyProblems, coming := m.eligible(), m.anyProblems(), comingRemedies{m: m}
+	online, anyProblems := m.eligible(), m.anyProblems()
 	mirroring := m.nodesWhere((*node).hasReplicas)
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
@@ -87,8 +78,22 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		svc.Mirrors = m.mirrorsOf(s, mirroring)
 		st.Services = append(st.Services, svc)
 	}
-	coming.show(st.Services)
+	(&comingRemedies{m: m}).show(st.Services)
 	return st
+}
+
+func (m *Manager) fencingStatus(id cluster.NodeID) cluster.Fencing {
+	n := m.node(id)
+	v := n.Victim
+	f := cluster.Fencing{Node: id, Since: m.Shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String(), Running: m.foundRunning(id)}
+	f.NoDevice = !slices.ContainsFunc(m.methods(id), m.usesDevice)
+	for _, a := range v.Tried {
+		f.Tried = append(f.Tried, a.shown())
+	}
+	if n.State == fencing || n.State == fenceClaimed {
+		f.By = v.By
+	}
+	return f
 }
 
 // Names returns the full names of all services, sorted.

@@ -92,7 +92,8 @@ func programMessages(t *testing.T) []string {
 			if e, ok := n.(ast.Expr); ok {
 				if s := text(e); s != "" {
 					all = append(all, s)
-					return false
+					_, joined := e.(*ast.BinaryExpr) // an operand may hold further texts
+					return joined
 				}
 			}
 			return true
