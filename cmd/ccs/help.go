@@ -22,6 +22,9 @@ Daily actions:
                                Change attributes of a VM, node, fence device or
                                rm, and keep the others; -i accepts a fence device
                                or migration path that fails its test
+      --prefer <service> <node>
+                               Make a node the first choice for a VM or service;
+                               accepts --dry-run
       --addmirror <name> <device>
                                Mirror a blank device between two nodes with DRBD,
                                as a disk for a VM; accepts --dry-run
@@ -40,6 +43,8 @@ The whole cluster:
                                Install SSH keys, check the hosts and their BMCs,
                                and create and start a cluster
       --startall, --stopall    Start or stop all nodes
+      --setmail <address>      Have all nodes mail their alarms, and send a test
+                               from each; accepts --dry-run
       --setwitness [<path>|none]
                                Give a running pair a witness, or move it
       --savecluster <file>     Back up cluster.conf, the VM records, and what is
@@ -62,6 +67,7 @@ Examples:
       ccs --setup trial node1 node2 node3 --no-bmc
       ccs --addvm web --activate
       ccs --change vm:web recovery=relocate
+      ccs --prefer vm:web node1
 
 ccs --help | less shows the RHCS usage message, with all editing actions.
 Fangnetz uses SSH in place of ricci. See ccs(8).

@@ -112,11 +112,13 @@ var actions = []action{
 	{"setwitness", false, (*command).setWitness},
 	{"addbmc", true, (*command).addBMCs},
 	{"addmirror", true, (*command).addMirror},
+	{"prefer", true, (*command).prefer},
+	{"setmail", true, (*command).setMail},
 }
 
 // newerActions and newerModifiers came after release 0.4. They make no earlier abbreviation ambiguous.
 var (
-	newerActions   = []string{"setup", "joinnode", "change", "setwitness", "addbmc", "addmirror"}
+	newerActions   = []string{"setup", "joinnode", "change", "setwitness", "addbmc", "addmirror", "prefer", "setmail"}
 	newerModifiers = []string{"bmc-user", "password-file", "dry-run"}
 )
 
@@ -126,7 +128,7 @@ func (q request) checkNewer() error {
 	alone := len(asked) == 1 && slices.Contains(newerActions, asked[0].name)
 	for _, name := range slices.Concat(newerActions, newerModifiers) {
 		if q.has(name) && !alone {
-			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode, --change, --setwitness, --addbmc or --addmirror", name)
+			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode, --change, --setwitness, --addbmc, --addmirror, --prefer or --setmail", name)
 		}
 	}
 	addsNodes := q.has("setup") || q.has("joinnode")

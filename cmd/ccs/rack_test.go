@@ -20,6 +20,7 @@ import (
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/admin/witness"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/alert"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/wiretest"
@@ -42,6 +43,7 @@ type rack struct {
 	faults     []string
 	objections []string
 	tried      wire.TryAnswer
+	dryRun     wire.Answer
 	guids      map[string]string // of hosts and BMCs, by name
 	uuids      map[string]string // libvirt's host UUIDs
 	report     cluster.Protection
@@ -152,6 +154,8 @@ func (r *rack) host(name string, lastRead *string) (host, error) {
 			return r.examine(name, stdin)
 		case has(setup.IPMIAgent), has(setup.RedfishAgent):
 			return r.bmc(stdin), nil
+		case has(alert.Dir):
+			return local(ctx, "PATH="+name+"/bin; "+strings.NewReplacer(adminPath, "", alert.Dir, name+"/alert.d", setup.ShippedMail, name+"/shipped").Replace(script), stdin)
 		case has("date +") && r.has("clock", name):
 			return fmt.Sprint(time.Now().Add(time.Hour).UnixMilli()), nil
 		case has("date +"):
@@ -264,7 +268,7 @@ func (r *rack) Protection(context.Context) (cluster.Protection, error) { return 
 
 func (r *rack) Act(_ context.Context, a wire.Action) (wire.Answer, error) {
 	if a.DryRun {
-		return wire.Answer{}, nil
+		return r.dryRun, nil
 	}
 	return wire.Answer{}, r.step(string(a.Verb), func() {})
 }

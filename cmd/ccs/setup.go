@@ -86,6 +86,8 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 		c.println("No change: cluster %s is already running.", name)
 	} else {
 		c.println("Cluster %s is running. Protect a VM with ccs --addvm NAME --activate.", name)
+		c.println("Get mail about failures with ccs --setmail ADDRESS.")
+		c.println("Before production, follow the checklist in /usr/share/doc/fangnetz/production.md.")
 	}
 	return nil
 }

@@ -16,12 +16,12 @@ _ccs() {
 		esac
 	done
 	case $previous in
-	-f | --file | --savecluster | --restorecluster | --password-file | --setup | --joinnode | --addbmc | --addmirror | --bmc-user | --setwitness | --witness) offers= ;;
+	-f | --file | --savecluster | --restorecluster | --password-file | --setup | --joinnode | --addbmc | --addmirror | --setmail | --bmc-user | --setwitness | --witness) offers= ;;
 	--change) offers="rm $(_ccs_names lsnodes) $(_ccs_names lsfencedev) $(_ccs_services)" ;;
 	-h | --host | --rmnode | --retirenode | --addalt | --rmalt | --lsfenceinst) offers=$(_ccs_names lsnodes) ;;
 	--rmfencedev | --addfenceinst | --rmfenceinst | --addunfenceinst | --rmunfenceinst) offers=$(_ccs_names lsfencedev) ;;
 	--rmfailoverdomain | --addfailoverdomainnode | --rmfailoverdomainnode) offers=$(_ccs_names listdomains) ;;
-	--rmservice | --addsubservice | --rmsubservice | --rmvm | --releasevm) offers=$(_ccs_services) ;;
+	--rmservice | --addsubservice | --rmsubservice | --rmvm | --releasevm | --prefer) offers=$(_ccs_services) ;;
 	*)
 		offers='-h -f -i -b -d -p --getconf --setconf --checkconf --status --stop --start --startall --stopall --lsnodes --lsservices --listdomains
 			--addnode --rmnode --getversion --setversion --incversion --createcluster --addmethod --rmmethod --addfencedev
@@ -33,7 +33,7 @@ _ccs() {
 			--setlogging --addlogging --rmlogging --setmulticast --setaltmulticast --exp --exprm --getschema --sync --help
 			--host --usealt --file --ignore --password --activate --backup --debug --nodeid --votes --noenable --nodisable
 			--nounfence --releasevm --retirenode --savecluster --restorecluster --setup --joinnode --change
-			--bmc-user --password-file --dry-run --setwitness --witness --addbmc --addmirror --no-bmc --redfish --ssl-insecure --second-link'
+			--bmc-user --password-file --dry-run --setwitness --witness --addbmc --addmirror --prefer --setmail --no-bmc --redfish --ssl-insecure --second-link'
 		[[ $current == -* ]] || offers=$(_ccs_names lsnodes) ;;
 	esac
 	COMPREPLY=()

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"slices"
 	"strings"
 
 	"fangnetz/internal/core/reason"
@@ -40,11 +39,8 @@ type domainNode struct {
 // ResolveDomain looks up a failover domain by name. For an unknown name, it returns a Domain that allows all
 // nodes.
 func ResolveDomain(c *conf.Config, name string) *Domain {
-	i := slices.IndexFunc(c.Domains, func(d conf.FailoverDomain) bool { return strings.EqualFold(d.Name, name) })
-	if name == "" || i < 0 {
-		return &Domain{}
-	}
-	d := &Domain{FailoverDomain: c.Domains[i]}
+	found, _ := c.Domain(name)
+	d := &Domain{FailoverDomain: found}
 	for _, member := range d.Members {
 		for _, n := range c.Nodes {
 			if strings.EqualFold(n.Name, member.Node) {

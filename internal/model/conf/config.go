@@ -312,14 +312,26 @@ func (c *Config) Service(full string) *Service {
 	return nil
 }
 
+// Domain returns the failover domain of that name, whose case does not matter.
+func (c *Config) Domain(name string) (_ FailoverDomain, found bool) {
+	if i := slices.IndexFunc(c.Domains, func(d FailoverDomain) bool { return name != "" && strings.EqualFold(d.Name, name) }); i >= 0 {
+		return c.Domains[i], true
+	}
+	return FailoverDomain{}, false
+}
+
+// Lists reports whether a node is a member of the domain.
+func (d FailoverDomain) Lists(node string) bool {
+	return slices.ContainsFunc(d.Members, func(m DomainMember) bool { return m.Node == node })
+}
+
 // AllowedNodes returns the nodes on which a service in a failover domain may run: the
 // members of a restricted domain, otherwise all nodes.
 func (c *Config) AllowedNodes(domain string) []cluster.NodeID {
-	at := slices.IndexFunc(c.Domains, func(d FailoverDomain) bool { return domain != "" && strings.EqualFold(d.Name, domain) })
-	restricted := at >= 0 && c.Domains[at].Restricted
+	d, _ := c.Domain(domain)
 	var nodes []cluster.NodeID
 	for _, n := range c.Nodes {
-		if !restricted || slices.ContainsFunc(c.Domains[at].Members, func(m DomainMember) bool { return m.Node == n.Name }) {
+		if !d.Restricted || d.Lists(n.Name) {
 			nodes = append(nodes, n.ID)
 		}
 	}
