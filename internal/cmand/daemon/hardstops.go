@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/core/fencewait"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -203,6 +204,10 @@ func (h *hardStops) followAbsences(m *rgmanager.Manager) {
 	absences := map[cluster.NodeID]hardstop.Absence{}
 	for _, n := range h.config.Nodes {
 		first, known := h.ledger.Absences[n.ID]
+		if loss := h.losses[n.ID]; m.MustBeFenced(n.ID) && m.FenceWait(n.ID).Cause == fencewait.Alive {
+			loss.CutOff = true
+			h.losses[n.ID] = loss
+		}
 		missing := m.MustBeFenced(n.ID) || !m.Quorate && !h.members.Has(n.ID)
 		if cause := m.LossCause(n.ID); cause != "" {
 			absences[n.ID] = hardstop.Absence{Since: cmp.Or(first.Since, now()), Cause: cause}

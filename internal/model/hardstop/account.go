@@ -85,6 +85,8 @@ func (e Event) Text(style Style) string {
 	case Fenced:
 		fenced := strings.TrimSpace("was fenced at " + style.Clock(time.UnixMilli(e.FencedAt)) + " " + e.Means)
 		switch {
+		case e.CutOff:
+			return fmt.Sprintf("%s was cut off from the cluster at %s, and %s.", nodes, at, fenced)
 		case e.Requested && e.FencedAt-e.At > agentTime.Milliseconds():
 			return fmt.Sprintf("%s %s. It had been unreachable since %s.", nodes, fenced, at)
 		case e.Requested:
@@ -126,6 +128,9 @@ func (e Event) Outcomes(style Style) (lines []string) {
 
 // Advice says where to look for the cause.
 func (e Event) Advice() string {
+	if e.CutOff {
+		return "Check the restarted services, and look for the cause in the cluster network. The host itself was still running."
+	}
 	if e.OfHost() {
 		return "Check the restarted services, and look for the cause in the host's log (journalctl -b -1, if it has rebooted)."
 	}

@@ -11,6 +11,7 @@ import (
 type Loss struct {
 	Eviction string // why the members have evicted the node, or ""
 	Test     bool   // fence_check --prove was running
+	CutOff   bool   // the node has written to the witness after it had left
 }
 
 // Absence says since when and why a node awaits its fencing. A quorum that forms later, as after a restart of cmand,
@@ -38,7 +39,7 @@ func (l *Ledger) Backdate(e cluster.Entry) cluster.Entry {
 func (l *Ledger) Fence(e cluster.Entry, loss Loss, now int64) (stops []Stop) {
 	s := Stop{Node: e.To, NodeName: e.NodeName, Cause: fenceCause(e), Noticed: now, Since: e.Ended, Seen: e.Ended}
 	services := l.Running(e.To)
-	s.Reason = cmp.Or(loss.Eviction, s.Reason)
+	s.Reason, s.CutOff = cmp.Or(loss.Eviction, s.Reason), loss.CutOff && loss.Eviction == ""
 	s.Requested = s.Requested || loss.Test && len(services) == 0
 	var lastSight int64
 	for _, name := range services {

@@ -58,6 +58,21 @@ func TestFrozenGuestIsNotRestarted(t *testing.T) {
 	}
 }
 
+func TestAccountOfANodeThatWasCutOff(t *testing.T) {
+	style := Style{Clock: func(t time.Time) string { return t.UTC().Format("05") }, List: func(names []string) string { return names[0] }}
+	fencing := cluster.Entry{Began: 1000, Ended: 9000, To: 1, NodeName: "n1", Fence: &cluster.FenceReport{Cause: "lost", Device: "w", Agent: "fence_watchdog"}}
+	var knows, other Ledger
+	stops := knows.Fence(fencing, Loss{CutOff: true}, 9000)
+	knows.Receive(other.Fence(fencing, Loss{}, 9000)[0])
+	other.Receive(stops[0])
+	for _, l := range []Ledger{knows, other} {
+		e := Events(l.Stops)[0]
+		if got := e.Text(style); got != "n1 was cut off from the cluster at 01, and was fenced at 09 by its watchdog." || strings.Contains(e.Advice(), "journalctl") {
+			t.Errorf("the account is %q, with the advice %q", got, e.Advice())
+		}
+	}
+}
+
 func TestAccountOfAFencing(t *testing.T) {
 	style := Style{Clock: func(t time.Time) string { return t.UTC().Format("05") }, Node: cluster.NodeID.String,
 		List: func(names []string) string { return strings.Join(names, ", ") }}

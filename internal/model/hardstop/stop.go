@@ -61,7 +61,8 @@ type Cause struct {
 	Reason    string `json:"reason,omitempty"`
 	Requested bool   `json:"requested,omitempty"` // an administrator or a program outside cmand has asked for it
 	FencedAt  int64  `json:"fenced_at,omitempty"`
-	Means     string `json:"means,omitempty"` // of the fencing, such as "by its watchdog"
+	Means     string `json:"means,omitempty"`   // of the fencing, such as "by its watchdog"
+	CutOff    bool   `json:"cut_off,omitempty"` // the fenced node was still running after it had left the cluster
 }
 
 // OfHost reports whether the node has failed, and not only a guest.
@@ -104,12 +105,12 @@ func (s Stop) destroyedAt() int64 {
 
 // compare orders causes totally, the better explanation first.
 func (c Cause) compare(o Cause) int {
-	unasked := func(c Cause) int {
-		if c.Requested {
+	first := func(preferred bool) int {
+		if preferred {
 			return 0
 		}
 		return 1
 	}
-	return cmp.Or(slices.Index(precedence, o.Kind)-slices.Index(precedence, c.Kind), cmp.Compare(c.Kind, o.Kind), unasked(c)-unasked(o),
-		cmp.Compare(c.At, o.At), cmp.Compare(c.FencedAt, o.FencedAt), cmp.Compare(c.Reason, o.Reason), cmp.Compare(c.Means, o.Means))
+	return cmp.Or(slices.Index(precedence, o.Kind)-slices.Index(precedence, c.Kind), cmp.Compare(c.Kind, o.Kind), first(c.Requested)-first(o.Requested),
+		first(c.CutOff)-first(o.CutOff), cmp.Compare(c.At, o.At), cmp.Compare(c.FencedAt, o.FencedAt), cmp.Compare(c.Reason, o.Reason), cmp.Compare(c.Means, o.Means))
 }
