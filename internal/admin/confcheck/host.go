@@ -94,7 +94,7 @@ func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) co
 		faults = append(faults, doc.FaultAt(conf.Warning, "", "", "", exposed))
 	}
 	for _, s := range c.Services {
-		if s.VM == nil {
+		if added := now != nil && now.Service(s.FullName()) == nil; s.VM == nil || added { // the update turns autostart off
 			continue
 		}
 		if _, err := os.Lstat(filepath.Join(h.Autostart, filepath.Base(s.Name)+".xml")); err == nil {

@@ -181,6 +181,11 @@ func (p picture) columns() []column {
 	return all
 }
 
+// LacksNode reports whether a node of cluster.conf is offline.
+func (p picture) LacksNode() bool {
+	return slices.ContainsFunc(p.Status.Members, func(m cluster.Member) bool { return m.Configured && !m.Online })
+}
+
 // WaitOf returns what delays the fencing of a node, or nil.
 func (p picture) WaitOf(node cluster.NodeID) *cluster.FencingWait {
 	if i := slices.IndexFunc(p.Status.Fencing, func(f cluster.Fencing) bool { return f.Node == node }); i >= 0 {

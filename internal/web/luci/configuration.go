@@ -68,6 +68,9 @@ func (q *request) configuration() error {
 	}
 	for _, name := range settings {
 		b := branch{Tag: name, ElementPath: name}
+		if displayName(name) != name { // the man pages use the tag
+			b.Name = "(" + name + ")"
+		}
 		for _, one := range branches(root, "", secrets) {
 			if one.Tag == name {
 				b.Summary = one.Summary

@@ -46,7 +46,9 @@ func elementPath(parent conf.Element, above string, e conf.Element) string {
 // displayName returns the display name of an element type.
 func displayName(tag string) string {
 	return cmp.Or(map[string]string{"clusternode": "node", "failoverdomainnode": "node", "failoverdomain": "failover domain", "fencedevice": "fence device",
-		"method": "fence method", "vm": "VM", "altname": "redundant link", "ip": "IP address", "fs": "file system"}[tag], tag)
+		"method": "fence method", "vm": "VM", "altname": "redundant link", "ip": "IP address", "fs": "file system",
+		"cman": "quorum and network", "totem": "membership protocol", "fence_daemon": "fencing delays", "rm": "placement and recovery",
+		"quorumd": "quorum disk or witness", "dlm": "lock manager"}[tag], tag)
 }
 
 // find returns the element at a path, in the format that `path` returns.
@@ -190,6 +192,9 @@ func (q *request) element() error {
 		} else {
 			f.Additions = known.additions(q.Context(), f.Tag)
 		}
+		if f.Tag == "vm" && !slices.ContainsFunc(f.Children, func(b branch) bool { return b.Tag != "action" }) {
+			f.Additions = nil // a VM with a child resource cannot migrate; the XML editor can still add one
+		}
 	}
 	if i := slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == f.Tag }); i >= 0 {
 		f.Meaning = conf.Rules()[i].Meaning
@@ -277,7 +282,7 @@ func (q *request) save() error {
 		next = q.PostFormValue("above")
 	}
 	// Return to the overview unless a new element was added that can have children.
-	if next == "" || len(q.site.agents.additions(q.Context(), tag)) == 0 {
+	if next == "" || tag == "vm" || len(q.site.agents.additions(q.Context(), tag)) == 0 {
 		q.redirect("/configuration")
 		return nil
 	}
