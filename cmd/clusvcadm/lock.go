@@ -50,12 +50,12 @@ func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 
 // showLock prints whether services are locked. It does not require root.
 func (c *command) showLock(ctx context.Context) int {
-	m, ok := c.manager(ctx, false)
+	st, ok := c.manager(ctx, false)
 	switch {
-	case !ok || m.ServiceRefusal != cluster.Success:
+	case !ok || st.Manager.ServiceRefusal != cluster.Success:
 		fmt.Fprintln(c.stdout, "Query operation failed")
 		return 1
-	case m.Locked:
+	case st.Manager.Locked:
 		fmt.Fprintln(c.stdout, "Resource groups locked")
 	default:
 		fmt.Fprintln(c.stdout, "Resource groups unlocked")
@@ -63,10 +63,10 @@ func (c *command) showLock(ctx context.Context) int {
 	return 0
 }
 
-// manager returns the resource manager's status. If the status is unavailable, the method prints the reason
+// manager returns the status if the resource manager runs. If the status is unavailable, the method prints the reason
 // and returns false. `order` is true if the caller is about to change something, and false if the caller only
 // queries. RHCS reports a broken connection differently in the two cases.
-func (c *command) manager(ctx context.Context, order bool) (cluster.Manager, bool) {
+func (c *command) manager(ctx context.Context, order bool) (cluster.Status, bool) {
 	st, err := c.status(ctx)
 	op, inNet := errors.AsType[*net.OpError](err)
 	switch {
@@ -81,7 +81,7 @@ func (c *command) manager(ctx context.Context, order bool) (cluster.Manager, boo
 	case !st.Manager.Running:
 		fmt.Fprintln(c.stdout, "Could not connect to resource group manager")
 	default:
-		return st.Manager, true
+		return st, true
 	}
-	return cluster.Manager{}, false
+	return cluster.Status{}, false
 }

@@ -9,21 +9,24 @@ import (
 )
 
 // maintenance turns maintenance mode on or off, and waits until all members have confirmed.
-func (c *command) maintenance(ctx context.Context, q options) int {
+func (c *command) maintenance(ctx context.Context, q options) (status int) {
 	if q.target != nil || q.byDomain {
 		fmt.Fprintln(c.stderr, "Cannot use '--maintenance' with '-m', '-n' or '-F'; use '--drain' for a single node")
 		return 1
 	}
-	if _, ok := c.manager(ctx, true); !ok {
+	st, ok := c.manager(ctx, true)
+	if !ok {
 		return 1
 	}
 	text := "Turning maintenance mode on..."
 	if q.verb == cluster.MaintenanceOff {
 		text = "Turning maintenance mode off..."
 	}
-	if st, err := c.status(ctx); err == nil && q.verb == cluster.MaintenanceOn && st.MaintenanceCost() != "" {
-		defer fmt.Fprintln(c.stderr, "Warning:", st.MaintenanceCost())
-	}
+	defer func() {
+		if cost := st.MaintenanceCost(); status == 0 && q.verb == cluster.MaintenanceOn && cost != "" {
+			fmt.Fprintln(c.stderr, "Warning:", cost)
+		}
+	}()
 	a := wire.Action{Verb: q.verb, DryRun: q.dryRun, Force: q.force}
 	if q.dryRun {
 		return c.try(ctx, a, cluster.Status{}, text)

@@ -83,8 +83,8 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 func (v *visit) collect(ctx context.Context) error {
 	st, err := v.client.Status(ctx)
 	for _, s := range st.Services { // the checks of a node with hung storage can outlast the announced time
-		if cmp.Or(s.FaultFencing, s.FaultRestart) != nil && s.Incident != nil {
-			fmt.Fprintln(v.urgent, "Urgent:", s.Incident.Describe(s.Name))
+		if s.ComingRemedy() != nil && s.Incident != nil {
+			printWrapped(v.urgent, "Urgent: ", s.Incident.Describe(s.Name))
 		}
 	}
 	if err == nil && !v.local {
@@ -243,7 +243,7 @@ func (v *visit) text(w io.Writer) error {
 		count[f.Severity] += 1 + len(f.Others)
 		printFinding(w, f.Finding)
 		if len(f.Others) > 0 {
-			fmt.Fprintf(w, "    likewise: %s\n", strings.Join(f.Others, "; "))
+			printWrapped(w, "    likewise: ", strings.Join(f.Others, "; "))
 		}
 	}
 	fmt.Fprintf(w, "%s: %s, %s, %d advice\n", strings.Join(v.nodes, ", "),
@@ -259,12 +259,21 @@ func printFinding(w io.Writer, f cluster.Finding) {
 		io.WriteString(w, alarm.Format(label, append(a.Lines(), a.Advice()...), getopt.Width(w)))
 		return
 	}
-	fmt.Fprintln(w, label+f.Text)
+	printWrapped(w, label, f.Text)
 	if f.Action != "" {
-		fmt.Fprintf(w, "    %s\n", f.Action)
+		printWrapped(w, "    ", f.Action)
 	}
 	if f.Command != "" {
 		fmt.Fprintf(w, "    # %s\n", f.Command)
+	}
+}
+
+// printWrapped wraps a text to the width of a terminal. It is not for commands, which must stay whole for pasting.
+func printWrapped(w io.Writer, label, text string) {
+	if getopt.IsTerminal(w) {
+		io.WriteString(w, alarm.Format(label, []alarm.Line{{Text: text}}, getopt.Width(w)))
+	} else {
+		fmt.Fprintln(w, label+text)
 	}
 }
 

@@ -24,7 +24,7 @@ func (c *Core) ExplainWaits(st *cluster.Status, now time.Time) {
 		st.Members[i].Problem = cmp.Or(st.Members[i].Problem, unsavedProblem)
 	}
 	for _, s := range st.Services {
-		if f := cmp.Or(s.FaultFencing, s.FaultRestart); f != nil && s.Incident != nil {
+		if f := s.ComingRemedy(); f != nil && s.Incident != nil {
 			s.Incident.Cause = strings.TrimSuffix(s.Incident.Cause, ".") + "; " + c.announcement(s, *f)
 		}
 	}

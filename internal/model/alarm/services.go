@@ -82,14 +82,15 @@ func (l *lister) services() {
 
 func (l *lister) incident(s cluster.Service) {
 	text := s.Incident.Describe(s.Name)
-	if f := s.FaultFencing; f != nil && f.At != 0 {
-		text = l.nodeName(f.Node) + " is reset at about " + cluster.Clock(f.At) + ", because " + text
-	} else if f != nil {
-		text = l.nodeName(f.Node) + " is about to be reset, because " + text
+	reset := s.FaultFencing
+	if reset != nil && reset.Overdue {
+		text = l.nodeName(reset.Node) + " can be reset at any time, because " + text
+	} else if reset != nil {
+		text = l.nodeName(reset.Node) + " is about to be reset, because " + text
 	}
 	a := l.addService(OfIncident(s.Incident.Kind), s.Name, text)
-	if f := s.FaultFencing; f != nil { // the cause has the time
-		a.lines = Sentences(l.nodeName(f.Node) + " is about to be reset, because " + s.Incident.Describe(s.Name))
+	if reset != nil && reset.At != 0 { // in the lines, the cause has the time
+		a.Text, a.lines = l.nodeName(reset.Node)+" is reset at about "+cluster.Clock(reset.At)+", because "+s.Incident.Describe(s.Name), Sentences(text)
 	}
 	a.Explained = l.awaitedBy(s) != 0 || !l.Quorate && a.Code == ServiceBlocked || len(s.DuplicateOn) > 1
 	switch {

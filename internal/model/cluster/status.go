@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -230,6 +231,9 @@ type FaultRemedy struct {
 	// Command prevents the remedy.
 	Command string `json:"command"`
 }
+
+// ComingRemedy returns the remedy that will end the guest if its fault lasts, or nil.
+func (s Service) ComingRemedy() *FaultRemedy { return cmp.Or(s.FaultFencing, s.FaultRestart) }
 
 // WaitText describes Service.WaitsFor.
 func WaitText(predecessors []string) string { return "waits for " + strings.Join(predecessors, ", ") }
