@@ -36,7 +36,7 @@ func insides(t *testing.T) []string {
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no package has a page: %v", err)
 	}
-	return found
+	return append(found, invariantsPage)
 }
 
 var (
@@ -180,40 +180,47 @@ func anchors(t *testing.T, page string) []string {
 	return all
 }
 
-// TestArchitecture wants docs/dev/architecture.md to name each package, and only
-// tests that there are.
+const invariantsPage = "internal/testing/sim/INVARIANTS.md"
+
+// TestArchitecture wants the code map to name each package, and the pages for contributors to name only existing tests.
 func TestArchitecture(t *testing.T) {
-	text, err := os.ReadFile("docs/dev/architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := readPages(t, "docs/dev/code.md")
 	for _, pkg := range list(t, "{{.ImportPath}}") {
 		inProduct := layerOf(pkg) != "" && layerOf(pkg) != "testing"
-		if inProduct && !strings.Contains(string(text), "`"+filepath.Base(pkg)+"`") {
+		if inProduct && !strings.Contains(text, "`"+filepath.Base(pkg)+"`") {
 			t.Errorf("package %s is missing", pkg)
 		}
 	}
-	for _, m := range regexp.MustCompile("`(Test[A-Za-z]+)`").FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile("`(Test[A-Za-z]+)`").FindAllStringSubmatch(readPages(t, "docs/dev/architecture.md", invariantsPage), -1) {
 		if exec.Command("grep", "-rqF", "--include=*_test.go", "func "+m[1]+"(", "internal").Run() != nil {
 			t.Errorf("there is no %s", m[1])
 		}
 	}
 }
 
+func readPages(t *testing.T, pages ...string) (all string) {
+	t.Helper()
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all += string(text)
+	}
+	return all
+}
+
 // TestFunctionsOfFiles wants the functions that a page names behind the link to a
 // file, as in [leave.go](../internal/core/rgmanager/leave.go): `vacate`, to be in it.
 func TestFunctionsOfFiles(t *testing.T) {
-	page := "docs/dev/architecture.md"
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	named := regexp.MustCompile(`\]\(([^)]+\.go)\): ((?:`+"`[A-Za-z]+`"+`(?:, )?)+)`).FindAllStringSubmatch(string(text), -1)
+	const dir = "docs/dev/"
+	text := readPages(t, dir+"architecture.md", dir+"code.md", dir+"force.md")
+	named := regexp.MustCompile(`\]\(([^)]+\.go)\): ((?:`+"`[A-Za-z]+`"+`(?:, )?)+)`).FindAllStringSubmatch(text, -1)
 	if len(named) == 0 {
-		t.Errorf("%s names no functions", page)
+		t.Error("the pages name no functions")
 	}
 	for _, m := range named {
-		file := filepath.Join(filepath.Dir(page), m[1])
+		file := filepath.Join(dir, m[1])
 		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Error(err)
@@ -221,7 +228,7 @@ func TestFunctionsOfFiles(t *testing.T) {
 		}
 		for _, name := range code.FindAllStringSubmatch(m[2], -1) {
 			if !regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + name[1] + `\(`).Match(source) {
-				t.Errorf("%s: %s has no function %s", page, file, name[1])
+				t.Errorf("%s has no function %s", file, name[1])
 			}
 		}
 	}
