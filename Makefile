@@ -100,7 +100,7 @@ test-slow: deps ## run the seven slow lab tests that `make test` leaves out, as 
 test-long: ## run the long tests that a release needs, as root; resumes unless AGAIN=1; RUN=REGEXP selects, LIST=1 lists
 	@$(SUITE) -long $(if $(AGAIN),-again) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
-test-search: ## run soak tests, fresh seeds, fuzzing and the other mutants in rotation, for BUDGET=1h
+test-search: ## run soak tests, fresh seeds, fuzzing, the other mutants and five slow entries in rotation, for BUDGET=1h
 	@$(SUITE) -long -search $(if $(BUDGET),-budget $(BUDGET)) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
 test-unit: ## run the tests that need neither root nor daemons
@@ -122,7 +122,7 @@ sweep: ## simulate each operation with each fault at each step, and each pair of
 	go test -count 1 -timeout 0 -v -run '^TestSweep$$' ./internal/testing/sim -sweep . -from $(FROM)
 
 .PHONY: criterion vulncheck
-criterion: sweep ## run the sweep, and run or resume the search for failures of safety; takes five CPU hours
+criterion: sweep ## run the sweep, and run or resume the search for failures of safety; takes up to two CPU hours
 	go test -count 1 -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -criterion $(CURDIR)/testdata/criterion/$(RELEASE).json
 
 vulncheck: ## look for known vulnerabilities in the linked Go code; VULNDB=URL names another database

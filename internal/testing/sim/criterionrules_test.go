@@ -12,7 +12,7 @@ import (
 // criterion. Only its fix does.
 func TestCriterionKeepsItsFailures(t *testing.T) {
 	file, broken, interruption := filepath.Join(t.TempDir(), "ledger.json"), "I1", errors.New("interrupted")
-	unlucky := newRound(0, "first", 0).FirstSeed + 1
+	unlucky := newLedger("first").FirstSeed + 1
 	schedule := func(seed uint64) *Schedule {
 		p := &Schedule{Seed: seed, settings: defaultSettings(2, 1, "/witness")}
 		if p.add(0, "brief"); seed == unlucky {
@@ -23,28 +23,33 @@ func TestCriterionKeepsItsFailures(t *testing.T) {
 		}
 		return p
 	}
-	c := criterion{batch: []scheduleGenerator{{name: shortDefaults, schedule: schedule, share: 1}}, search: 3, confirmation: 1, cpuLimit: time.Hour,
-		save: func(l *ledger) error { return errors.Join(l.save(file), interruption) }}
-	run := func(code string, wantOpen, wantRounds int) *ledger {
+	c := criterion{batch: []scheduleGenerator{{name: shortDefaults, schedule: schedule, share: 2}}, cpuLimit: 2 * time.Second,
+		save: func(l *ledger) error {
+			l.CPUSeconds = float64(l.Batches)
+			return errors.Join(l.save(file), interruption)
+		}}
+	run := func(code string, wantOpen int) *ledger {
 		t.Helper()
-		l, err := loadLedger(file)
+		l, err := loadLedger(file, code)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if open, err := c.run(l, code); !errors.Is(err, interruption) || len(open) != wantOpen || len(l.Rounds) != wantRounds {
-			t.Fatalf("%d failures are open after %d rounds (%v); want %d and %d", len(open), len(l.Rounds), err, wantOpen, wantRounds)
+		if open, err := c.run(l); !errors.Is(err, interruption) || len(open) != wantOpen {
+			t.Fatalf("%d failures are open (%v); want %d", len(open), err, wantOpen)
 		}
 		return l
 	}
-	run("first", 0, 1)
+	run("first", 0)
 	interruption = nil
-	run("second", 1, 1)
-	run("third", 1, 1)
+	run("second", 1)
+	run("third", 1)
 	broken = "I15"
-	run("fourth", 0, 2)
-	l := run("fifth", 0, 2)
-	if first := l.Rounds[0]; first.Short != 3 || first.Others["I10"] != 1 || len(first.OtherSeeds) != 1 || l.Rounds[1].Short != 1 || l.Rounds[1].Code != "fourth" {
-		t.Errorf("the rounds are %v; want each schedule once, and one failure of I10", l.Rounds)
+	l := run("fourth", 0)
+	if l.Short < 2 || l.Others["I10"] != 1 || len(l.OtherSeeds) != 1 || len(l.Failures) != 1 || l.Code != "first" {
+		t.Fatalf("the ledger has %v; want each schedule once, and one failure of each kind", l)
+	}
+	if l.Failures[0].Minimized == nil || l.OtherSeeds[0].Minimized == nil {
+		t.Errorf("a failure is not minimized: %+v and %+v", l.Failures, l.OtherSeeds)
 	}
 }
 

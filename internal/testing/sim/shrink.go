@@ -6,8 +6,13 @@ import "slices"
 // still breaks the same invariant, as far as that is found out by leaving out
 // ever smaller parts.
 func (p *Schedule) Shrink() *Schedule {
+	return p.shrinkBy(func(less *Schedule) string { return invariant(less.Run(nil)) })
+}
+
+// shrinkBy drops commands as long as the verdict stays the same.
+func (p *Schedule) shrinkBy(verdict func(*Schedule) string) *Schedule {
 	fails := func(commands []Command) string {
-		return invariant((&Schedule{Seed: p.Seed, Commands: commands, settings: p.settings, safetyOnly: p.safetyOnly}).Run(nil))
+		return verdict(&Schedule{Seed: p.Seed, Commands: commands, settings: p.settings, safetyOnly: p.safetyOnly})
 	}
 	commands, want := p.Commands, fails(p.Commands)
 	for size := (len(commands) + 1) / 2; size > 0; {

@@ -18,6 +18,7 @@ type entry struct {
 	alone   bool     // it needs an idle machine or a shared directory, so nothing runs beside it
 	heavy   bool     // it emulates hosts, which keep a core busy, so it counts as two jobs
 	random  bool     // a search that tries new cases in each run
+	rotates bool     // it is slow and has rarely found a fault, so it runs with the searches
 	patch   string   // of a mutant; a new or edited one puts it into the release run
 	repeats bool     // a pass does not last
 	failure string   // output that means failure even with exit status 0
@@ -52,8 +53,8 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("container reboot pair", "bookworm", "-containers "+documents+"reboot.md"),
 		stockEntry("vm tutorial bookworm", "bookworm", tutorial),
 		stockEntry("container trial", "bookworm", "-containers -watchdog -hosts=3 "+documents+"beforetry.md "+trial),
-		stockEntry("vm trial", "bookworm", "-hosts=3 "+trial),
-		stockEntry("vm storage bookworm", "bookworm", documents+"storage.md"),
+		inRotation(stockEntry("vm trial", "bookworm", "-hosts=3 "+trial)),
+		inRotation(stockEntry("vm storage bookworm", "bookworm", documents+"storage.md")),
 		stockEntry("vm multipath", "bookworm", "-watchdog "+documents+"writer.md "+documents+"multipath.md"),
 		previousReleaseEntry("container upgrade", "-watchdog", "upgrade.md"),
 		previousReleaseEntry("container rollback", "", "rollback.md"),
@@ -61,10 +62,15 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("container pacemaker", "bookworm", "-containers -watchdog -watchdog-timeout=5s -volumes=witness,web,spare,sbd "+documents+"writer.md "+documents+"pacemaker.md"),
 		manualEntry("container production", "production.md"),
 		manualEntry("container tasks", "tasks.md"),
-		stockEntry("vm tutorial trixie", "trixie", tutorial),
+		inRotation(stockEntry("vm tutorial trixie", "trixie", tutorial)),
 		debian13Entry(),
-		arm64Entry(),
+		inRotation(arm64Entry()),
 	), nil
+}
+
+func inRotation(e entry) entry {
+	e.rotates = true
+	return e
 }
 
 // soakTests are the tests of the lab that search for faults, and guard against no known one.
@@ -76,10 +82,11 @@ func testEntry(f goFunc) entry {
 		setup: append([]string{"make -s deps-long", "make -s packages"}, platformSetup(f.name)...),
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=4h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
-		heavy:  strings.HasPrefix(f.name, "TestStorage") || strings.HasPrefix(f.name, "TestMirror"),
-		alone:  f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
-		random: slices.Contains(soakTests, f),
-		skip:   "--- SKIP: " + f.name + " ",
+		heavy:   strings.HasPrefix(f.name, "TestStorage") || strings.HasPrefix(f.name, "TestMirror"),
+		alone:   f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
+		random:  slices.Contains(soakTests, f),
+		rotates: f == goFunc{labDir, "TestDeaf"},
+		skip:    "--- SKIP: " + f.name + " ",
 	}
 }
 

@@ -25,7 +25,7 @@ func changedSinceRelease() ([]string, error) {
 
 // isSearch reports whether an entry is left to the searches, and not part of the release run.
 func (e entry) isSearch(changed func(file string) bool) bool {
-	return e.random || e.patch != "" && !changed(e.patch)
+	return e.random || e.rotates || e.patch != "" && !changed(e.patch)
 }
 
 // testedTree returns the previous release's commit, which identifies the release in development, and the current one.

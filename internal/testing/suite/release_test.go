@@ -13,7 +13,7 @@ func TestReleaseRunAndSearchesDivideTheEntries(t *testing.T) {
 	write(t, "internal/core/b/b.go", "package b")
 	write(t, plantedDir+"/one.patch", "+++ b/internal/core/b/b.go\n")
 	write(t, plantedDir+"/two.patch", "+++ b/internal/core/b/b.go\n")
-	write(t, labDir+"/soak_test.go", "package p\nfunc TestSoak() { prereq.Long(t) }\nfunc FuzzX() {}")
+	write(t, labDir+"/soak_test.go", "package p\nfunc TestSoak() { prereq.Long(t) }\nfunc TestDeaf() { prereq.Long(t) }\nfunc FuzzX() {}")
 	list := func(args ...string) []string {
 		var out strings.Builder
 		run(append([]string{"-long", "-list"}, args...), &out)
@@ -28,10 +28,12 @@ func TestReleaseRunAndSearchesDivideTheEntries(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	searches := list("-search")
-	if want := []string{labDir + " TestSoak", "simulation", "mutant two", "fuzz " + labDir + " FuzzX"}; !slices.Equal(searches, want) {
+	want := []string{labDir + " TestSoak", labDir + " TestDeaf", "simulation", "mutant two", "fuzz " + labDir + " FuzzX",
+		"vm trial", "vm storage bookworm", "vm tutorial trixie", "arm64"}
+	if !slices.Equal(searches, want) {
 		t.Errorf("searches = %q; want %q", searches, want)
 	}
-	want := slices.DeleteFunc(list("-run=."), func(name string) bool { return slices.Contains(searches, name) })
+	want = slices.DeleteFunc(list("-run=."), func(name string) bool { return slices.Contains(searches, name) })
 	if got := list(); !slices.Equal(got, want) || !slices.Contains(got, "criterion") {
 		t.Errorf("release run = %q; want %q, with the criterion", got, want)
 	}
