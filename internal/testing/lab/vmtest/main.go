@@ -283,6 +283,9 @@ func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 	if strings.HasPrefix(s.Command, "ccs --setup ") || strings.HasPrefix(s.Command, "ccs --joinnode ") {
 		return r.setUp(ctx, r.lab.Host(s.Where), s.Command)
 	}
+	if strings.HasPrefix(s.Command, "mkqdisk -c ") {
+		s.Command = lab.OnTerminal(s.Command, "proceed [N/y] ?", "y")
+	}
 	return on(ctx, r.lab.Host(s.Where), s.Command)
 }
 
