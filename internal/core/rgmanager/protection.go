@@ -101,7 +101,11 @@ func (m *Manager) riskAfter(t *dryRun, before *service) (cluster.RiskKind, strin
 	s := t.m.Services[before.name]
 	switch kind, defect := m.defect(before, before.Owner, s.Owner); {
 	case s.State != cluster.Started:
-		return t.m.whyLost(s)
+		kind, cause := t.m.whyLost(s)
+		if m.hasProblem(before, before.Owner, isUnshared) { // a missing disk alone would suggest copying it
+			cause += "; " + defect
+		}
+		return kind, cause
 	case s.Owner == before.Owner:
 	case defect != "":
 		return kind, defect
