@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // prefer implements --prefer.
@@ -32,7 +33,10 @@ func (c *command) preferNode(ctx context.Context, service string) error {
 		return err
 	}
 	service = l.state.FindService(service)
-	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Prefer(l.text, l.config, service, node.Name) }, nil)
+	edit := func(l *live) ([]byte, error) { return setup.Prefer(l.text, l.config, service, node.Name) }
+	l, changed, err := c.update(ctx, l, edit, func(_ context.Context, l *live, _ []byte, warnings []string) ([]string, error) {
+		return warnings, c.refuseWarnings(l.startedByUpdate())
+	})
 	if err != nil {
 		return err
 	}
@@ -41,16 +45,35 @@ func (c *command) preferNode(ctx context.Context, service string) error {
 	return nil
 }
 
+// startedByUpdate describes the services that an administrator has stopped, because any update starts them.
+func (l *live) startedByUpdate() (warnings []string) {
+	for _, start := range conf.Starts(l.config, l.state) {
+		if l.state.Service(start.Service).Incident == nil {
+			warnings = append(warnings, start.Service+" is stopped but not disabled, so the update would start it")
+		}
+	}
+	return warnings
+}
+
 // describeMove says when a service gets to its preferred node. As in RHCS, an update causes no failback.
 func (c *command) describeMove(ctx context.Context, l *live, s cluster.Service, node cluster.Member) {
-	if s.Owner == 0 {
-		c.println("%s is not running. %s is the first choice for its next start.", s.Name, node.Name)
-		return
+	operands := cluster.ShellWord(s.Name) + " -m " + cluster.ShellWord(node.Name)
+	if move := s.PendingMove; move != nil && move.Cause == cluster.MoveForReturn && move.Target != node.ID {
+		defer c.warn("%s still returns to %s, which it had to leave, unless you move it first", s.Name, l.config.NodeName(move.Target))
 	}
-	if s.Owner == node.ID {
+	switch {
+	case s.State == cluster.Disabled:
+		c.println("%s is disabled. To start it on %s, run clusvcadm --start %s", s.Name, node.Name, operands)
+	case s.Owner == 0:
+		c.println("%s is not running. %s is the first choice when the cluster starts it.", s.Name, node.Name)
+	case s.Owner == node.ID:
 		c.println("%s already runs on %s.", s.Name, node.Name)
-		return
+	default:
+		c.describeFailback(ctx, l, s, node, operands)
 	}
+}
+
+func (c *command) describeFailback(ctx context.Context, l *live, s cluster.Service, node cluster.Member, operands string) {
 	configured := l.config.Service(s.Name)
 	verb, moves := cluster.Relocate, "is stopped, and started on"
 	if configured.VM != nil && !configured.Children {
@@ -60,6 +83,9 @@ func (c *command) describeMove(ctx context.Context, l *live, s cluster.Service, 
 		c.println("%s does not move, because its failover domain has nofailback.", s.Name)
 	} else {
 		c.println("%s does not move now. It %s %s when that node next becomes available, as after a reboot.", s.Name, moves, node.Name)
+		if delay := l.config.FailbackDelay; delay > 0 {
+			c.println("After a failure of %s, it first waits for the failback_delay of %.0f s.", node.Name, delay.Seconds())
+		}
 	}
 	if !node.Online {
 		c.println("%s is offline.", node.Name)
@@ -70,5 +96,5 @@ func (c *command) describeMove(ctx context.Context, l *live, s cluster.Service, 
 		c.warn("%s cannot move to %s at present: %s", s.Name, node.Name, cmp.Or(answer.Problem, answer.Result.String()))
 		return
 	}
-	c.println("To move it now, run clusvcadm --%s %s -m %s", verb, cluster.ShellWord(s.Name), cluster.ShellWord(node.Name))
+	c.println("To move it now, run clusvcadm --%s %s", verb, operands)
 }

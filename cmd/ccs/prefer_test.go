@@ -31,7 +31,24 @@ func TestPrefer(t *testing.T) {
 	r.services[0].Owner = 1
 	r.want(0, "--prefer web n2", "Activated version 5.", "n2 is offline")
 	r.services[0] = cluster.Service{Name: "vm:web", State: cluster.Disabled}
-	r.want(0, "--prefer web n1", "is not running")
+	r.want(0, "--prefer web n1", "is disabled", "clusvcadm --start vm:web -m n1")
+}
+
+func TestPreferStartsNoStoppedService(t *testing.T) {
+	r := newPair(t)
+	r.history[0] = strings.Replace(r.active(), "</rm>", `<vm name="db"/></rm>`, 1)
+	r.services = append(r.services, cluster.Service{Name: "vm:db", State: cluster.Stopped})
+	r.want(1, "--prefer web n1", "vm:db is stopped but not disabled", "add -i")
+	r.wantSteps()
+	r.want(0, "--prefer db n1 -i", "WILL BE STARTED", "first choice")
+	r.services[1].Incident = &cluster.Incident{} // no node can run it
+	r.want(0, "--prefer web n1", "Activated", "failback_delay of 600 s")
+}
+
+func TestPreferNamesAPendingReturn(t *testing.T) {
+	r := newPair(t)
+	r.services[0].PendingMove = &cluster.PendingMove{Cause: cluster.MoveForReturn, Target: 1}
+	r.want(0, "--prefer web n2", "already runs on n2", "still returns to n1")
 }
 
 func TestPreferSaysWhatAFailbackDoes(t *testing.T) {

@@ -59,7 +59,7 @@ func (c *command) setMail(ctx context.Context, addresses string) error {
 		}
 	}
 	if len(p.problems) > 0 {
-		return errors.New("cannot set up the mail on every node; correct the following, and repeat the command:\n  " + strings.Join(p.problems, "\n  "))
+		return errors.New("cannot set up the mail on every node; repeat the command after a repair:\n  " + strings.Join(p.problems, "\n  "))
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (c *command) setMailOn(ctx context.Context, h *shellHost, addresses string)
 	case script == shipped:
 		return fmt.Errorf("%s has no line for the recipient; reinstall the package", setup.ShippedMail)
 	case installed != "" && !setup.IsReleasedMail(installed) && setup.WithRecipient(installed, addresses) != script:
-		return fmt.Errorf("%s has local changes, and is kept; set the address in that script, or move it away", mailScript)
+		return fmt.Errorf("%s has local changes, and is kept; edit its address yourself, or move it away", mailScript)
 	case c.q.has("dry-run"):
 		return nil
 	}

@@ -79,13 +79,17 @@ func missingScripts(all []cluster.Examination) (found []cluster.Finding) {
 		for _, name := range slices.Sorted(maps.Keys(source)) {
 			path := filepath.Join(alert.Dir, name)
 			copyScript := fmt.Sprintf("mkdir -p %s; scp -p %s %s", cluster.ShellWord(filepath.Dir(path)), cluster.ShellWord(source[name]+":"+path), cluster.ShellWord(path))
+			command := copyScript + "; " + startNotifier + "; cmannotifyd --test"
+			if name == "mail" {
+				command += " # or repeat ccs --setmail"
+			}
 			severity := cluster.FoundAdvice
 			if forMessages[name] {
 				severity = cluster.FoundWarning
 			}
 			found = append(found, cluster.Finding{Severity: severity, Node: e.Node, Check: mailCheck,
 				Text:    fmt.Sprintf("this node cannot deliver alerts through %s: %s has that script, but here it is missing or not executable", path, source[name]),
-				Command: copyScript + "; " + startNotifier + "; cmannotifyd --test"})
+				Command: command})
 		}
 	}
 	return found

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -24,8 +25,8 @@ func Prefer(text []byte, c *conf.Config, service, node string) ([]byte, error) {
 		}
 	}
 	if old.Restricted && !old.Lists(node) {
-		return nil, fmt.Errorf("the failover domain %s restricts %s to other nodes; to allow %s for all its services, run ccs --addfailoverdomainnode",
-			old.Name, service, node)
+		return nil, fmt.Errorf("the failover domain %s restricts %s to other nodes; to allow %s for all its services, run ccs --addfailoverdomainnode %s %s --activate",
+			old.Name, service, node, cluster.ShellWord(old.Name), cluster.ShellWord(node))
 	}
 	tiers := tiersOf(c, old)
 	if len(tiers) > 0 && slices.Equal(tiers[0], []string{node}) {
