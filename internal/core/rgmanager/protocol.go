@@ -14,6 +14,7 @@ const (
 	featureReplicaDetails = 18 // the members report suspended I/O, and the rest of a resynchronization
 	featureResyncWait     = 18 // a host shutdown waits for the resynchronization of its VMs
 	featureOlderConfig    = 18 // an audit reports a cluster.conf that is older than the active one
+	featureRestoredPair   = 18 // a pair without a quorum disk awaits its peer's cmand before it publishes a stopped VM's state
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.

@@ -86,13 +86,19 @@ func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 // awaitsAbsentRecord reports whether a member must not yet publish what its libvirt has of a stopped VM. A majority
 // cannot detect its own restore, so that state could win against the newer record of a node that is still booting.
 // So could the state of a node that the roster lists as joining. The VM waits for the absent node or its fencing anyway.
+// A pair without a quorum disk cannot detect its restore either. It awaits only a peer whose corosync runs, because
+// after a crash its own libvirt can have the newest state.
 func (m *Manager) awaitsAbsentRecord(s *service, id cluster.NodeID) bool {
 	unsynced := m.Roster.Of(id) == epoch.Joining
-	if proven := m.conf.DisjointQuorums() && !unsynced; proven || s.State != cluster.Uninitialized {
+	if s.State != cluster.Uninitialized {
 		return false
 	}
+	proven := m.conf.DisjointQuorums() && !unsynced
+	awaitsOnline := m.conf.QuorumDisk == nil && m.protocol >= featureRestoredPair
 	runsHere := m.node(id).hasReported() && s.MayRun.Has(id)
-	absent := func(id cluster.NodeID) bool { return !m.node(id).isMember() }
+	absent := func(id cluster.NodeID) bool {
+		return !m.node(id).isMember() && (!proven || awaitsOnline && m.node(id).Online)
+	}
 	hasRun := m.VMRecords[s.name].Version.Term > 0
 	return hasRun && !runsHere && slices.ContainsFunc(s.MayRun, absent)
 }
