@@ -174,6 +174,10 @@ func TestFaults(t *testing.T) {
 			f.outputs["drbdsetup events2"] = "exists device name:bare minor:0\nexists device name:bare minor:1\nexists device name:safe minor:2\nexists -\n"
 			f.outputs["drbdsetup show bare"], f.outputs["drbdsetup show safe"] = "resource bare {\n}\n", "disk {\n    fencing         \tresource-and-stonith;\n}\n"
 		}, "warning drbd resource bare has no fencing policy"},
+		"DRBD without its disk": {func(f *fixture) {
+			f.files["/proc/drbd"] = ""
+			f.outputs["drbdsetup events2"], f.outputs["drbdsetup show bare"] = "exists device name:bare minor:0 disk:Diskless\nexists -\n", "resource bare {\n}\n"
+		}, ""},
 		"an old watchdog process": {func(f *fixture) {
 			f.host.Watchdog = func(context.Context) (watchdog.Armed, error) { return watchdog.Armed{Starts: true}, nil }
 		}, "advice releases the watchdog process is from release 0.10 or earlier"},

@@ -33,7 +33,7 @@ func replicas(ctx context.Context, h *host, out *notes) error {
 		if err != nil {
 			return err
 		}
-		if !drbdProtected.MatchString(settings) {
+		if d.Disk != drbd.Diskless && !drbdProtected.MatchString(settings) { // DRBD shows the policy only for an attached disk
 			out.warn("editor /etc/drbd.d/"+d.Resource+".res # set 'fencing resource-and-stonith' and 'fence-peer /usr/lib/fangnetz/fence-peer', then run drbdadm adjust",
 				"DRBD resource %s has no fencing policy, so a failover can start a VM on a copy that was disconnected earlier", d.Resource)
 		}

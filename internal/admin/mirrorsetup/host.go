@@ -132,6 +132,9 @@ func (r Reply) resource(name string) (drbd.Resource, bool) {
 
 // checkDevice returns an error unless the device is blank and unused, or already belongs to the resource.
 func (q Request) checkDevice(ctx context.Context, r Reply) (blank bool, _ error) {
+	if _, err := os.Stat(q.Device); errors.Is(err, fs.ErrNotExist) {
+		return false, fmt.Errorf("%s does not exist; check the name, or create the volume with lvcreate", q.Device)
+	}
 	device := blockdev.Numbered("", blockdev.Number(q.Device))
 	if blockdev.Number(q.Device) == "" || strings.HasPrefix(device.Name(), "drbd") {
 		return false, fmt.Errorf("%s is not a disk, a partition or a logical volume", q.Device)

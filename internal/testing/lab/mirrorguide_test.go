@@ -93,7 +93,8 @@ func (r *mirrorRig) bootWithoutWitness(t *testing.T) {
 
 // misjudgeVolume offers a replacement that lacks the last extension, and then a whole disk.
 func (r *mirrorRig) misjudgeVolume(t *testing.T) {
-	t.Log(r.sh(t, r.host2, "vgcreate vms "+SharedDisk+`; lvcreate -n web -L 20M vms
+	t.Log(r.sh(t, r.host2, "vgcreate vms "+SharedDisk+`; fails 'does not exist.*lvcreate' ccs --addmirror web /dev/vms/web
+		test -z "$(cmand doctor --local | grep 'no fencing policy')"; lvcreate -n web -L 20M vms
 		fails 'too small.*lvextend -L 28M /dev/vms/web.*nothing was changed' ccs --addmirror web /dev/vms/web
 		test -z "$(wipefs /dev/vms/web)"; vgremove -y vms; pvremove `+SharedDisk))
 	r.both(t, "modprobe loop; truncate -s 8M /tmp/whole; losetup /dev/loop0 /tmp/whole")
