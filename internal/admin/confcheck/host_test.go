@@ -2,6 +2,8 @@ package confcheck
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -21,6 +23,25 @@ func TestUndefinedVM(t *testing.T) {
 		got := h.undefined(t.Context(), Proposal{Next: doc, Status: &cluster.Status{Members: members[:count]}}, next, &conf.Config{})
 		if len(got) != 1 || !strings.Contains(got[0].Message, want) {
 			t.Errorf("%d members: %v; want only %q", count, got, want)
+		}
+	}
+}
+
+func TestAutostartOfAnAddedVM(t *testing.T) {
+	h := ThisHost(t.TempDir())
+	h.Autostart, h.Home = t.TempDir(), ""
+	if err := os.WriteFile(filepath.Join(h.Autostart, "web.xml"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	doc, err := conf.Parse("c", []byte(`<cluster name="a" config_version="2"><rm><vm name="web"/></rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	next, _ := doc.Config()
+	for active, want := range map[*conf.Config]bool{nil: true, next: true, {}: false} {
+		got := h.findings(t.Context(), Proposal{Next: doc, Active: doc}, next, active)
+		if strings.Contains(got.Error(), "libvirt autostarts") != want {
+			t.Errorf("beside %v, the findings are %v", active, got)
 		}
 	}
 }

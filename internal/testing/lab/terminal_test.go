@@ -28,6 +28,11 @@ func TestCommandsOnATerminal(t *testing.T) {
 	shell(t, host1, "ccs -i --change bmc2 username=nobody")
 	shows("clustat", `(?s)Warning: .*bmc2`)
 	shows("setpriv --reuid nobody --clear-groups clustat", `(?s)Warning: .*bmc2`)
+	for line := range strings.Lines(run(t, host1, "sh", "-c", OnTerminal("stty cols 60; cmand doctor || true"))) {
+		if text := strings.TrimRight(line, "\r\n"); len(text) > 60 && !strings.HasPrefix(strings.TrimSpace(text), "# ") {
+			t.Errorf("the doctor has not wrapped this line: %s", text)
+		}
+	}
 	shell(t, host1, "ccs --change bmc2 username="+PowerUser+" && ! clustat 2>&1 | grep Warning")
 	shell(t, host1, "rm "+chosenWitness)
 	shows("clustat", `(?s)Warning: .*deleted\s+or\s+replaced`)

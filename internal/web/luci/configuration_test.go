@@ -121,6 +121,16 @@ func TestConfigurationAsAText(t *testing.T) {
 }
 
 // Each kind of element has a form, and only what was changed in it is changed.
+func TestConfigurationSpeaksPlainly(t *testing.T) {
+	b := start(t).as(t, "configure")
+	if _, page := b.get("/configuration"); !strings.Contains(page, "membership protocol (totem)") {
+		t.Errorf("the settings have only their tags:\n%s", page)
+	}
+	if _, page := b.get(link("/configuration/element", "at", "rm/vm=web")); !strings.Contains(page, "max_restarts") || strings.Contains(page, "apache") {
+		t.Errorf("the form of a VM:\n%s", page)
+	}
+}
+
 func TestForms(t *testing.T) {
 	l := start(t)
 	b := l.as(t, "configure")

@@ -214,6 +214,21 @@ func (w workday) failedFencing() {
 	w.fits("waiting")
 }
 
+func TestDecisionIsShownWhileANodeIsOffline(t *testing.T) {
+	l := start(t)
+	b := l.as(t, "look")
+	for _, online := range []bool{false, true} {
+		st := sample()
+		st.Members[1].Online = online
+		st.Device = &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: fmt.Sprint("disk-", online), Voting: true, Decision: &cluster.SplitDecision{Won: true}}
+		waitFor(t, func() bool {
+			l.setStatus(t, st)
+			_, text := b.get("/")
+			return strings.Contains(text, st.Device.Name) && strings.Contains(text, "when a node left") != online
+		})
+	}
+}
+
 func TestStorageQuorumDeviceAndDisksAreShown(t *testing.T) {
 	l := start(t)
 	b := l.as(t, "look")
