@@ -259,7 +259,7 @@ func printFinding(w io.Writer, f cluster.Finding) {
 		io.WriteString(w, alarm.Format(label, append(a.Lines(), a.Advice()...), getopt.Width(w)))
 		return
 	}
-	printWrapped(w, label, f.Text)
+	printWrapped(w, "", label+f.Text) // the names of several nodes can fill a line
 	if f.Action != "" {
 		printWrapped(w, "    ", f.Action)
 	}

@@ -124,6 +124,30 @@ func TestHiccupsOfThree(t *testing.T) {
 	}
 }
 
+// TestCutOffHostIsNotCalledFailed pulls a cluster cable for good, and then the cord of the same host. Only the first
+// account may say that the host was cut off.
+func TestCutOffHostIsNotCalledFailed(t *testing.T) {
+	prereq.Long(t)
+	p := defaultCluster(t, 2)
+	run(t, p.host1, "ccs", "--change", "rm", "outage_timeout=40")
+	accounts := func(fenced, cutOff int) {
+		t.Helper()
+		const count = `[ $(grep -o '"service":"vm:vm2"[^}]*%s' /var/lib/cmand/hard-stops.json | wc -l) = %d ]`
+		awaitScript(t, p.host1, fmt.Sprintf(count+" && "+count, `"kind":"fenced"`, fenced, `"cut_off":true`, cutOff))
+	}
+	must(t, p.host2.Cut(t.Context(), Cluster))
+	p.awaitGuests(t, p.host1, p.guests...)
+	accounts(1, 1)
+
+	must(t, p.host2.Mend(t.Context(), Cluster))
+	p.bringUp(t, p.host2)
+	p.awaitWhole(t)
+	p.place(t, p.host2, p.guests[1])
+	pullCord(t, p.host2)
+	p.awaitGuests(t, p.host1, p.guests...)
+	accounts(2, 1)
+}
+
 // TestLateBMC hangs a host, whose BMC loses its link for 30 s when it switches the power off. The agent fails, but
 // the guest must not wait for the watchdog, and the host must be switched on again.
 func TestLateBMC(t *testing.T) {

@@ -3,7 +3,6 @@ package lab
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -104,10 +103,6 @@ func testSwitchOutages(t *testing.T, nodes int) {
 			t.Errorf("the guest was stopped after %v", time.Since(cut))
 		}
 		measured(t, "isolation to first write", cut, guest.awaitWrite(t, witnessDeadline, time.Now(), nil).at)
-		awaitScript(t, p.host1, `grep '"kind":"fenced"' /var/lib/cmand/hard-stops.json`)
-		if stops, _ := p.host1.ReadFile("/var/lib/cmand/hard-stops.json"); strings.Contains(stops, `"cut_off":true`) != p.conf.HasWitness() {
-			t.Errorf("only a witness can show that the node was cut off, but the hard stops are:\n%s", stops)
-		}
 		setBMCs(t, true, p.host2)
 		p.setPorts(t, true, true, p.host2)
 		p.bringUp(t, p.host2)

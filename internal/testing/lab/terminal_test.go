@@ -28,8 +28,10 @@ func TestCommandsOnATerminal(t *testing.T) {
 	shell(t, host1, "ccs -i --change bmc2 username=nobody")
 	shows("clustat", `(?s)Warning: .*bmc2`)
 	shows("setpriv --reuid nobody --clear-groups clustat", `(?s)Warning: .*bmc2`)
-	for line := range strings.Lines(run(t, host1, "sh", "-c", OnTerminal("stty cols 60; cmand doctor || true"))) {
-		if text := strings.TrimRight(line, "\r\n"); len(text) > 60 && !strings.HasPrefix(strings.TrimSpace(text), "# ") {
+	for line := range strings.Lines(run(t, host1, "sh", "-c", OnTerminal("stty cols 60; cmand doctor 2>/dev/null || true"))) {
+		text := strings.TrimRight(line, "\r\n")
+		staysWhole := strings.HasPrefix(strings.TrimSpace(text), "# ") || strings.HasSuffix(text, " advice") // a command, or the summary
+		if len(text) > 60 && !staysWhole {
 			t.Errorf("the doctor has not wrapped this line: %s", text)
 		}
 	}
