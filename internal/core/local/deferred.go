@@ -47,6 +47,9 @@ func needsQuorum(a rgmanager.Action) bool {
 func (c *Core) releaseDeferred() {
 	waiting := c.deferred
 	c.deferred = nil
+	if slices.ContainsFunc(waiting, c.isLateReport) { // the fault may be over; otherwise the manager evicts again
+		waiting = slices.DeleteFunc(waiting, isEviction)
+	}
 	for _, e := range waiting {
 		if s, sends := e.(Send); sends && !c.defers(e) {
 			e = c.restamped(s)
@@ -63,6 +66,11 @@ func (c *Core) restamped(s Send) Send {
 		s.Data, s.event = c.encode(*s.message), false // it does not wait a second time
 	}
 	return s
+}
+
+func (c *Core) isLateReport(e Effect) bool {
+	s, sends := e.(Send)
+	return sends && c.waitedLong(s)
 }
 
 func (c *Core) waitedLong(s Send) bool {
