@@ -66,6 +66,14 @@ func (m *Manager) recheckDevice() {
 	}
 }
 
+// joinsWithoutDevice reports whether a new member lacks the device's vote until it reports one. Otherwise its mere
+// arrival would end a stop that a dead device has caused, and services would start on the votes of the leaving nodes.
+func (m *Manager) joinsWithoutDevice(id cluster.NodeID) bool {
+	others := m.nodesWhere((*node).isMember).Without(id)
+	lacks := func(other cluster.NodeID) bool { return m.node(other).DeviceLost }
+	return m.protocol >= featureJoinInAStop && m.Stopping && len(others) > 0 && all(others, lacks)
+}
+
 // rechecksDevice reports whether the answer to Manager.recheckDevice is due. It decides whether the services of a
 // leaving node move or stop, so they wait for it.
 func (m *Manager) rechecksDevice() bool {

@@ -166,6 +166,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	n.ConfirmedOff, n.SelfFenced = to == down && !n.isMember(), false
 	n.LeftGuests = n.LeftGuests && to != dormant && !n.ConfirmedOff
 	n.Expelled = n.Expelled && to != down && to != dormant
+	wasMember := n.isMember()
 	n.Probed = n.hasReported() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {
 		n.Policy, n.Until, n.BusyOver, n.HostShutdown = "", 0, false, false
@@ -177,6 +178,8 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	}
 	if !n.isMember() {
 		n.Health, n.DeviceLost, n.DeviceUnreported = health{}, false, false
+	} else if !wasMember {
+		n.DeviceLost = m.joinsWithoutDevice(id)
 	}
 }
 
