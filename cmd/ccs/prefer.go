@@ -76,7 +76,7 @@ func (c *command) describeMove(ctx context.Context, l *live, s cluster.Service, 
 func (c *command) describeFailback(ctx context.Context, l *live, s cluster.Service, node cluster.Member, operands string) {
 	configured := l.config.Service(s.Name)
 	verb, moves := cluster.Relocate, "is stopped, and started on"
-	if configured.VM != nil && !configured.Children {
+	if configured.Migratory() {
 		verb, moves = cluster.Migrate, "migrates to"
 	}
 	if d, _ := l.config.Domain(configured.Domain); d.NoFailback && d.Lists(l.config.NodeName(s.Owner)) {

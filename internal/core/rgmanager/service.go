@@ -162,7 +162,7 @@ func (s *service) setFlags(f cluster.Flags) {
 func newService() *service { return &service{observed: observed{State: cluster.Uninitialized}} }
 
 // migratory reports whether a service can be moved while it runs.
-func (s *service) migratory() bool { return s.conf.VM != nil && !s.conf.Children }
+func (s *service) migratory() bool { return s.conf.Migratory() }
 
 // moveKind returns the kind of job that moves the running service to another node.
 func (s *service) moveKind() kind {

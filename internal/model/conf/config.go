@@ -312,6 +312,9 @@ func (c *Config) Service(full string) *Service {
 	return nil
 }
 
+// Migratory reports whether the service can move without a stop, which only a VM without child resources can.
+func (s *Service) Migratory() bool { return s.VM != nil && !s.Children }
+
 // Domain returns the failover domain of that name, whose case does not matter.
 func (c *Config) Domain(name string) (_ FailoverDomain, found bool) {
 	if i := slices.IndexFunc(c.Domains, func(d FailoverDomain) bool { return name != "" && strings.EqualFold(d.Name, name) }); i >= 0 {
