@@ -25,15 +25,13 @@ var releasedMail = []string{
 
 const shippedRecipient = `: "${ALERT_TO:=root}"`
 
-var (
-	// recipientLine matches shippedRecipient with any plain addresses, and the line that WithRecipient writes.
-	recipientLine = regexp.MustCompile(`(?m)^(: "\$\{ALERT_TO:=[^}$` + "`" + `\n]*\}"|ALERT_TO=('[^'\n]*'|\\')+)$`)
-	// mailAddress excludes what mail(1) would take for an option, a file or a command.
-	mailAddress = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.+'=&-]*(@[\pL\pN][\pL\pN.-]*)?$`)
-)
+// recipientLine matches shippedRecipient with any plain addresses, and the line that WithRecipient writes.
+var recipientLine = regexp.MustCompile(`(?m)^(: "\$\{ALERT_TO:=[^}$` + "`" + `\n]*\}"|ALERT_TO=('[^'\n]*'|\\')+)$`)
 
 // CheckRecipients accepts mail addresses and local user names, separated by commas.
 func CheckRecipients(addresses string) error {
+	// The pattern excludes what mail(1) would take for an option, a file or a command.
+	mailAddress := regexp.MustCompile(`^[\pL\pN_][\pL\pN_.+'=&-]*(@[\pL\pN][\pL\pN.-]*)?$`)
 	for address := range strings.SplitSeq(addresses, ",") {
 		if !mailAddress.MatchString(address) {
 			return fmt.Errorf("%q is not a mail address such as admin@example.com", address)
