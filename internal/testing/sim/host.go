@@ -55,7 +55,7 @@ type host struct {
 	disarmed      bool     // by maintenance mode, since its boot
 	leftIsolated  bool     // see process.leavesIsolated
 	leftUnheard   bool     // see process.leavesUnheard
-	unwitnessed   bool     // the witness hung on all hosts when disarmed last changed
+	unwitnessed   bool     // all hosts had given up the hung witness when disarmed last changed
 	switchedAt    int64    // when disarmed last changed
 	unfenced      bool     // since its boot, as it remembers
 	deceived      bool     // an agent said so, and it is not

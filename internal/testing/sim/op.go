@@ -217,7 +217,8 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 	case local.Persist:
 		if a.Watchdog != "" {
 			h.disarmed, h.switchedAt = a.Watchdog == rgmanager.Disarmed, h.s.now
-			h.unwitnessed = !slices.ContainsFunc(h.s.hosts, func(o *host) bool { return o.witness.stalledUntil <= h.s.now })
+			countsOnWitness := func(o *host) bool { return o.witness.stalledUntil <= h.s.now || o.castsVote() }
+			h.unwitnessed = !slices.ContainsFunc(h.s.hosts, countsOnWitness)
 			h.s.checkPromise()
 		}
 		if a.Latest() != 0 && h.How("epoch", "") != simhost.Works || a.Config != "" && h.How("store", "") != simhost.Works {
