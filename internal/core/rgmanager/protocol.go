@@ -16,6 +16,7 @@ const (
 	featureOlderConfig    = 18 // an audit reports a cluster.conf that is older than the active one
 	featureRestoredPair   = 18 // a pair without a quorum disk awaits its peer's cmand before it publishes a stopped VM's state
 	featureJoinInAStop    = 18 // a node that joins a stopping cluster is not assumed to have the quorum device's vote
+	featureStoredSerial   = 18 // the serial rises again once the members have stored a changed VM record
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.

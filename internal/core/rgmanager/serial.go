@@ -43,8 +43,8 @@ func (m *Manager) markLate(sent []RecordData) {
 	}
 }
 
-// stampLateRecord raises the serial once the members have caught up with a record. A disk image of a node that was still
-// waiting for it has the earlier serial, and would pass as current.
+// stampLateRecord raises the serial once the members have caught up with a record. A node can store the earlier serial
+// before that record, so a disk image from between the two writes would pass as current.
 func (m *Manager) stampLateRecord(name string) {
 	if r := m.VMRecords[name]; r.Late && !m.RecordNeeded(name) {
 		r.Late = false

@@ -25,7 +25,7 @@ type vmRecord struct {
 	Renumbered bool `json:",omitempty"`
 	// CreatedIn is the boot ID of the holder that has created this version, until a node has stored it.
 	CreatedIn string `json:",omitempty"`
-	// Late is set from the resending of the record until all members have stored it. See Manager.stampLateRecord.
+	// Late is set from a change or a resending of the record until all members have stored it. See Manager.stampLateRecord.
 	Late bool `json:",omitempty"`
 	// HolderHad and HolderLacks are never set. They are part of the recording of protocol 17.
 	HolderHad   uint64 `json:",omitempty"`
@@ -216,9 +216,11 @@ func (m *Manager) recordChanged(ev RecordChanged) {
 
 func (m *Manager) nextGeneration(ev RecordChanged) {
 	old, work := m.VMRecords[ev.Service].Version, m.VMRecords[ev.Service].Branch
+	late := m.VMRecords[ev.Service].Late
 	if ev.Hash != old.Hash && !ev.OnlyMoved {
 		m.Tracker.StateChanged(m.epochView())
 		m.raiseSerial(m.nextSerial())
+		late = late || m.protocol >= featureStoredSerial && m.WritesEpochStamp()
 	}
 	next := cluster.RecordVersion{Term: old.Term, Generation: old.Generation + 1, Hash: ev.Hash, Holder: ev.Node, Modified: ev.Modified}
 	if ev.Partial {
@@ -228,7 +230,7 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	if work.Term == 0 && m.isWork(ev) {
 		work = branch{old, next.Term}
 	}
-	r := vmRecord{Version: next, Branch: work, Late: m.VMRecords[ev.Service].Late, CreatedIn: m.node(next.Holder).BootID}
+	r := vmRecord{Version: next, Branch: work, Late: late, CreatedIn: m.node(next.Holder).BootID}
 	m.setVMRecord(ev.Service, r)
 	m.Services[ev.Service].DefinedOn = next.Holder
 	m.markWatched(ev.Service)
