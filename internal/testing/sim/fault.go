@@ -309,7 +309,8 @@ func (s *Sim) named(word string) *host {
 // tamper starts or moves a VM as virsh does. It leaves a VM alone while libvirtd is starting it. virsh cannot migrate
 // that domain, and a start elsewhere would be a second copy by the administrator, which only the start guard can refuse.
 func (s *Sim) tamper(h *host, verb, name string) {
-	beingStarted := slices.ContainsFunc(s.hosts, func(o *host) bool { return o.Starting[name] })
+	willBlock := func(o *host) bool { return o.blocksStarts && o.proc != nil && o.startBegan(name, s.now+1) }
+	beingStarted := slices.ContainsFunc(s.hosts, func(o *host) bool { return o.Starting[name] || willBlock(o) })
 	if !h.powered || beingStarted {
 		return
 	}
