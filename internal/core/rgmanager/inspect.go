@@ -23,10 +23,10 @@ func (m *Manager) Moving(name string) bool {
 	return s != nil && s.Job != nil && (s.Job.Phase == migrating || s.Job.Phase == settling)
 }
 
-// Keeps reports whether a service prevents a node from leaving. An uninitialized service does not count.
+// Keeps reports whether a service prevents a node from leaving. An uninitialized one does, because it may run there.
 func (m *Manager) Keeps(name string, id cluster.NodeID) bool {
 	s := m.Services[name]
-	return s != nil && s.MayRun.Has(id) && !unmanaged(s) && s.State != cluster.Uninitialized
+	return s != nil && s.MayRun.Has(id) && !unmanaged(s)
 }
 
 // MayRunOn returns the nodes that may be running a service. The caller must not modify the list.
