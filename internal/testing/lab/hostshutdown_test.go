@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
@@ -73,6 +74,33 @@ func TestShutdownWithSSHLimit(t *testing.T) {
 		p.awaitExit(t, p.host1)
 		measured(t, "the stop of the cluster", began, time.Now())
 	})
+}
+
+// TestShutdownBeforeTheProbes shuts a host down after both daemons have restarted, while the peer's libvirtd hangs.
+// The host must outwait the peer's first probe and stop its guest, instead of being fenced with it.
+func TestShutdownBeforeTheProbes(t *testing.T) {
+	prereq.Long(t)
+	p := newWitnessPair(t, "web")
+	p.form(t)
+	p.place(t, p.host1, p.guests...)
+	defer p.notFenced(t, time.Now())
+	p.host2.Signal(syscall.SIGSTOP, Named("libvirtd"))
+	for _, h := range p.Hosts {
+		h.Signal(syscall.SIGKILL, Named("cmand"))
+	}
+	for _, h := range p.Hosts {
+		p.awaitExit(t, h)
+		p.startUnit(t, h)
+	}
+	p.awaitWhole(t)
+	awaitStatus(t, p.host1, "uninitialized")
+	shutDown(t, p.host1)
+	p.awaitExit(t, p.host1)
+	if len(p.host1.Processes(QEMU("web"))) > 0 {
+		t.Fatal("cmand has exited on host1 while its guest still runs")
+	}
+	p.host2.Signal(syscall.SIGCONT, Named("libvirtd"))
+	p.awaitGuests(t, p.host2, p.guests...)
 }
 
 func (p *witnessPair) awaitExit(t *testing.T, h *Host) {
