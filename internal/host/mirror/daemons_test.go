@@ -56,8 +56,6 @@ func (s site) apply(verb string, id cluster.NodeID) {
 			h.Frozen = verb == "freeze" && s.DRBD.Host(id).On()
 		case "cord", "up":
 			h.BMCDead = verb == "cord"
-		case "downgrade", "upgrade":
-			h.Older = verb == "downgrade"
 		}
 	})
 	switch verb {
@@ -79,7 +77,7 @@ func (s site) command(verb string, id cluster.NodeID) {
 		return
 	}
 	switch verb {
-	case "restart", "downgrade", "upgrade":
+	case "restart":
 		s.KillDaemon(id)
 		time.Sleep(time.Second)
 		if s.DRBD.Host(id).On() {
@@ -114,9 +112,7 @@ func (s site) haltAfter(n *daemontest.Node, id cluster.NodeID) {
 
 // awaitRepair ends all faults, and waits until each guest writes on a mirror that is in sync.
 func (s site) awaitRepair() {
-	s.Change(func(site *daemontest.Site) {
-		*site = daemontest.Site{Hosts: [2]daemontest.HostFaults{{Older: site.Hosts[0].Older}, {Older: site.Hosts[1].Older}}}
-	})
+	s.Change(func(site *daemontest.Site) { *site = daemontest.Site{} })
 	s.play("0 address-on 1; 0 address-on 2")
 	for deadline := time.Now().Add(15 * time.Minute); !s.inOrder() && time.Now().Before(deadline); time.Sleep(5 * time.Second) {
 		s.Boot(1)
@@ -152,7 +148,7 @@ func TestDaemons(t *testing.T) {
 	search{
 		seeds: 30,
 		verbs: "isolate isolate isolate rejoin rejoin freeze freeze thaw thaw cut cut cord cord up up cable-out cable-in switch-out switch-in " +
-			"witness-hangs witness-works restart leave shutdown expected expected migrate downgrade upgrade address-off address-on",
+			"witness-hangs witness-works restart leave shutdown expected expected migrate address-off address-on",
 	}.run(t, func(t *testing.T, seed uint64, schedule string) string {
 		return withSite(t, seed, []int{40, 180}[seed%2], webAndDB, func(s site) {
 			s.play(schedule)

@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // unlistings counts the calls of Cluster.Unlist.
@@ -44,6 +46,35 @@ func TestOnlyALaterReadingEndsThePeersEntry(t *testing.T) {
 		}
 		if ends := calls.count > 0; ends != c.ends {
 			t.Errorf("%s: the entry ends = %t; want %t", name, ends, c.ends)
+		}
+	}
+}
+
+// fixedView is a Cluster that has only a View.
+type fixedView struct {
+	Cluster
+	view View
+}
+
+func (c fixedView) View(context.Context, cluster.NodeID, []string) View { return c.view }
+
+// The removal of the witness drops all entries. One of them may have named this node, even if its cmand has restarted.
+func TestDroppedEntriesCauseDoubt(t *testing.T) {
+	disconnected := []drbd.Device{{Resource: "web", Role: "Secondary", Disk: drbd.UpToDate}}
+	for _, keepsWitness := range []bool{true, false} {
+		trust := Trust{At: time.Now()}
+		system := System{Devices: func(context.Context) ([]drbd.Device, error) { return disconnected, nil },
+			Trust: func() Trust { return trust }, SetTrust: func(next Trust) { trust = next }}
+		r := &resource{name: "web"}
+		for _, listsStale := range []bool{true, keepsWitness} {
+			k := &Keeper{Self: 1, System: system, Cluster: fixedView{view: View{Present: true, ListsStale: listsStale}},
+				inventory: Inventory{Config: &conf.Config{}}, resources: map[string]*resource{"web": r}}
+			if _, err := k.devices(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if r.doubted == keepsWitness {
+			t.Errorf("keeps the witness = %t: doubted = %t", keepsWitness, r.doubted)
 		}
 	}
 }

@@ -49,13 +49,12 @@ func TestShutdownDoesNotWaitInVain(t *testing.T) {
 		schedule        string
 		syncTime, limit time.Duration
 	}{
-		"a healthy pair":           {"0 shutdown 1", 0, 15 * time.Second},
-		"it needs hours":           {syncing + "shutdown 1", 2 * time.Hour, time.Minute},
-		"the whole cluster stops":  {syncing + "shutdown 1; 5 shutdown 2", 10 * time.Minute, 30 * time.Second},
-		"the other host is off":    {"0 shutdown 2; 30 shutdown 1", 0, 15 * time.Second},
-		"the other host fails":     {syncing + "shutdown 1; 5 cut 2", 10 * time.Minute, time.Minute},
-		"the cable is out":         {"0 cable-out 1; 20 shutdown 1", 0, time.Minute},
-		"a node runs release 0.10": {"0 downgrade 2; 10 shutdown 2; 30 up 2; 20 shutdown 1", 10 * time.Minute, 15 * time.Second},
+		"a healthy pair":          {"0 shutdown 1", 0, 15 * time.Second},
+		"it needs hours":          {syncing + "shutdown 1", 2 * time.Hour, time.Minute},
+		"the whole cluster stops": {syncing + "shutdown 1; 5 shutdown 2", 10 * time.Minute, 30 * time.Second},
+		"the other host is off":   {"0 shutdown 2; 30 shutdown 1", 0, 15 * time.Second},
+		"the other host fails":    {syncing + "shutdown 1; 5 cut 2", 10 * time.Minute, time.Minute},
+		"the cable is out":        {"0 cable-out 1; 20 shutdown 1", 0, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, 1, 40, webAndDB, func(s site) {

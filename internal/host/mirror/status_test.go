@@ -32,7 +32,7 @@ func TestAlarms(t *testing.T) {
 		on       cluster.NodeID
 		want     string
 	}{
-		"waiting for the fencing": {"0 downgrade 2; 20 cord 2", 1, "vm:web " + frozen + "web has suspended I/O on node1; it continues when node2 returns or is fenced"},
+		"waiting for the fencing": {"0 cord 2; 1 restart 1", 1, "vm:web " + frozen + "web has suspended I/O on node1; it continues when node2 returns or is fenced"},
 		"the witness hangs":       {"0 witness-hangs 1; 5 cord 2", 1, "vm:web " + frozen + ".*regained quorum"},
 		"the cut-off host":        {"0 isolate 2", 2, "vm:db " + frozen + ".* on node2.*regained quorum"},
 		"a listed replica": {"0 isolate 2; 15 rejoin 2; 10 cut 1", 2,

@@ -124,9 +124,6 @@ func TestStaleReplicaIsNotUsed(t *testing.T) {
 		"it returns during the resync":    cutOff + "rejoin 2; 0 cable-in 2; 30 cut 1",
 		"it wakes later":                  hung + "cut 1; 0 thaw 2; 4 expected 2",
 		"it has woken":                    hung + "stop-web 1; 5 thaw 2; 20 cut 1",
-		"it returns with release 0.10":    cutOff + "stop-web 1; 2 downgrade 2; 2 rejoin 2; 20 cut 1",
-		"it returns, and is rolled back":  cutOff + "stop-web 1; 5 rejoin 2; 10 downgrade 2; 20 cut 1",
-		"it wakes beside release 0.10":    hung + "stop-web 1; 2 downgrade 1; 2 thaw 2; 20 cut 1",
 		"its override outlasts the entry": cutOff + "stop-web 1; 3 cord 1; 1 rejoin 2; 5 expected 2; 10 up 1; 20 restart 2; 10 cut 1",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,9 +144,8 @@ func TestStaleReplicaIsNotUsed(t *testing.T) {
 
 func TestGuestsWaitWithoutAnEntry(t *testing.T) {
 	for name, schedule := range map[string]string{
-		"the witness hangs":          "0 witness-hangs 1; 5 cord 2",
-		"the lost host has 0.10":     "0 downgrade 2; 20 cord 2",
-		"the surviving one has 0.10": "0 downgrade 1; 20 cord 2",
+		"the witness hangs":             "0 witness-hangs 1; 5 cord 2",
+		"the survivor's cmand restarts": "0 cord 2; 1 restart 1",
 	} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, 1, 180, webAndDB, func(s site) {

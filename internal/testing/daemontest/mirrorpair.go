@@ -13,8 +13,6 @@ import (
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/cmand/daemon"
-	"fangnetz/internal/core/replica"
-	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -54,7 +52,6 @@ type Site struct {
 // HostFaults has the faults of one host.
 type HostFaults struct {
 	SwitchOut, BMCDead, Frozen bool
-	Older                      bool // its next cmand is of the previous release
 }
 
 type server struct {
@@ -144,10 +141,6 @@ func (p *MirrorPair) equip(id cluster.NodeID, o *daemon.Options) {
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.site.Hosts[id-1].Older {
-		h.process.Older = true
-		o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: rgmanager.OldestProtocol}
-	}
 	p.servers[id-1] = server{process: h.process, inRing: true, fedAt: p.servers[id-1].fedAt, handover: map[string]cluster.Handover{}}
 }
 

@@ -26,8 +26,6 @@ type Process struct {
 	Keeper *mirror.Keeper
 	host   *Host
 	ctx    context.Context
-	// Older is set for release 0.10, which does not find a listable mirror.Trust.
-	Older bool
 	// Kill ends the process, which then changes nothing on its host.
 	Kill func()
 }
@@ -250,9 +248,6 @@ func (c *Process) setMark(resource string, m *drbd.Mark) error {
 
 func (c *Process) trust() (t mirror.Trust) {
 	c.read(func() { t = c.host.trust })
-	if c.Older && t.Listable {
-		return mirror.Trust{}
-	}
 	return t
 }
 
