@@ -96,11 +96,13 @@ func TestSCSIKeyFindings(t *testing.T) {
 	for want, cfg := range map[string]*conf.Config{
 		"the same SCSI key":   setSCSI(scsiCluster(1, 2), 2, "key=0x2C170000"),
 		"different SCSI keys": half,
-		"<device> of n4,":     scsiCluster(1, 2, 4),
 	} {
 		found := fence.Findings(cfg, func(string) (*fence.Metadata, error) { return nil, nil })
 		if len(found) != 1 || !strings.Contains(found[0].Message, want) {
 			t.Errorf("findings: %v; want %q", found, want)
 		}
+	}
+	if found := fence.Findings(scsiCluster(1, 2, 4), func(string) (*fence.Metadata, error) { return nil, nil }); len(found) > 0 {
+		t.Errorf("findings with a gap in the node IDs: %v; want none", found)
 	}
 }
