@@ -84,3 +84,6 @@ func (s State) Ahead() bool { return s.Disk == UpToDate && rank(s.PeerDisk) < ra
 
 // Unconfirmed reports whether the replica was current when the connection ended, and nothing is known of the peer.
 func (s State) Unconfirmed() bool { return !s.Connected && s.Disk == UpToDate && !s.Ahead() }
+
+// PeerLacksDisk reports whether the connected peer has no data with which DRBD could compare this replica.
+func (s State) PeerLacksDisk() bool { return s.Connected && rank(s.PeerDisk) < rank(Inconsistent) }

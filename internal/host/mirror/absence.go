@@ -41,9 +41,14 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 	}
 	v := k.Cluster.View(ctx, 0, nil)
 	missed, anyDoubt := k.absence(v), false
-	for _, r := range k.where(func(r *resource) bool { return missed != missedNothing || r.doubted || v.Stale[r.name].Node == k.Self }) {
-		doubted := k.factsOf(ctx, r, devices).doubts(missed)
-		k.update(r, func() { r.doubted, anyDoubt = doubted, anyDoubt || doubted && r.managed })
+	mayDoubt := func(r *resource) bool {
+		return missed != missedNothing || r.doubted || v.Stale[r.name].Node == k.Self || mayBeOld(drbd.StateOf(devices, r.name))
+	}
+	for _, r := range k.where(mayDoubt) {
+		f := k.factsOf(ctx, r, devices)
+		doubted := f.doubts(missed)
+		k.update(r, func() { r.doubted, r.peerLacksDisk = doubted, f.PeerLacksDisk() })
+		anyDoubt = anyDoubt || doubted && k.read(r).managed
 	}
 	if v.Present {
 		k.present = Trust{At: began, Listable: v.ListsStale}

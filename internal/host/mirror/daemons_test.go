@@ -63,8 +63,6 @@ func (s site) apply(verb string, id cluster.NodeID) {
 		s.Cut(id)
 	case "up":
 		s.Boot(id)
-	case "address-off", "address-on":
-		s.DRBD.Host(id).SetAddress(verb == "address-on")
 	default:
 		s.command(verb, id)
 	}
@@ -113,7 +111,7 @@ func (s site) haltAfter(n *daemontest.Node, id cluster.NodeID) {
 // awaitRepair ends all faults, and waits until each guest writes on a mirror that is in sync.
 func (s site) awaitRepair() {
 	s.Change(func(site *daemontest.Site) { *site = daemontest.Site{} })
-	s.play("0 address-on 1; 0 address-on 2")
+	s.play("0 address-on 1; 0 address-on 2; 0 disk-works 1; 0 disk-works 2")
 	for deadline := time.Now().Add(15 * time.Minute); !s.inOrder() && time.Now().Before(deadline); time.Sleep(5 * time.Second) {
 		s.Boot(1)
 		s.Boot(2)

@@ -85,7 +85,7 @@ const (
 
 func (f facts) data() cluster.ReplicaData {
 	switch {
-	case f.Disk == drbd.Consistent, f.doubted && f.Unconfirmed():
+	case f.Disk == drbd.Consistent, f.doubted && f.unconfirmed():
 		return cluster.ReplicaDoubtful
 	case f.Disk == drbd.UpToDate:
 		return cluster.ReplicaCurrent
@@ -130,7 +130,16 @@ func (f facts) doubts(a absence) bool {
 	hasGuest := f.Primary && f.used
 	mayBeTarget := f.Unsettled && f.claim != OwnsGuest // of a migration
 	missed := a != missedNothing && !hasGuest || a == missedEntries && mayBeTarget
-	return f.Unconfirmed() && (f.doubted || missed)
+	return mayBeOld(f.State) || f.unconfirmed() && (f.doubted || missed)
+}
+
+// mayBeOld reports whether DRBD could make a replica UpToDate without a comparison. It does so whenever a whole replica
+// meets a peer without a disk.
+func mayBeOld(s drbd.State) bool { return s.Disk != drbd.UpToDate && s.Disk != drbd.Inconsistent }
+
+// unconfirmed also holds beside a peer without a disk, until an administrator promotes the replica.
+func (f facts) unconfirmed() bool {
+	return f.Unconfirmed() || f.Disk == drbd.UpToDate && f.PeerLacksDisk() && !f.Primary
 }
 
 // ownsGuest reports whether the peer has no guest that could continue on its replica.

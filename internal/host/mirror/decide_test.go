@@ -57,6 +57,10 @@ func TestBeforeStart(t *testing.T) {
 		"Secondary/Secondary UpToDate/UpToDate misconfigured": refuse,
 		"Secondary/Secondary Inconsistent/UpToDate":           refuse,
 		"Secondary/Secondary Diskless/UpToDate":               refuse,
+		"Secondary/Secondary UpToDate/Diskless":               promote,
+		"Secondary/Secondary UpToDate/Diskless doubted":       refuse,
+		"Secondary/Secondary UpToDate/Failed doubted":         refuse,
+		"Primary/Secondary UpToDate/Diskless doubted":         promote,
 		"Secondary/Primary UpToDate/UpToDate":                 demotePeer,
 		"Primary/Primary UpToDate/UpToDate":                   demotePeer,
 		"Secondary/Primary UpToDate/UpToDate fenced":          promote,
@@ -159,6 +163,17 @@ func TestDoubts(t *testing.T) {
 		"Primary/Unknown UpToDate/DUnknown suspended used doubted":    {true, true, true},
 		"Primary/Unknown UpToDate/Outdated doubted":                   {false, false, false},
 		"Secondary/Primary UpToDate/UpToDate doubted":                 {false, false, false},
+		"Secondary/Unknown Outdated/DUnknown":                         {true, true, true},
+		"Secondary/Unknown Consistent/DUnknown":                       {true, true, true},
+		"Secondary/Secondary Diskless/UpToDate":                       {true, true, true},
+		"Secondary/Secondary Attaching/Diskless":                      {true, true, true},
+		"Secondary/Secondary Inconsistent/UpToDate doubted":           {false, false, false},
+		"Secondary/Secondary UpToDate/Inconsistent doubted":           {false, false, false},
+		"Secondary/Secondary UpToDate/Diskless":                       {false, true, true},
+		"Secondary/Secondary UpToDate/Diskless doubted":               {true, true, true},
+		"Secondary/Secondary UpToDate/Failed doubted":                 {true, true, true},
+		"Secondary/Primary UpToDate/Diskless doubted":                 {true, true, true},
+		"Primary/Secondary UpToDate/Diskless doubted":                 {false, false, false},
 	})
 }
 

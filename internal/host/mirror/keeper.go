@@ -105,6 +105,8 @@ type record struct {
 	mark    drbd.Mark
 	stored  *drbd.Mark // nil if there is no file
 	doubted bool
+	// peerLacksDisk says why a doubt outlasts the connection.
+	peerLacksDisk bool
 	// listed is the entry of View.Stale in the previous round. healed is the latest entry that this node has seen end.
 	listed, healed cluster.StaleReplica
 	holds          int  // the starts and disk moves that have not opened the device yet
@@ -129,7 +131,12 @@ func (k *Keeper) update(r *resource, change func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	change()
-	if r.mark.Objection = r.problem; r.doubted {
+	switch {
+	case !r.doubted:
+		r.mark.Objection = r.problem
+	case r.peerLacksDisk:
+		r.mark.Objection = "may be old, and the other node has no disk; run drbdadm attach " + r.name + " there"
+	default:
 		r.mark.Objection = "may be old, because its peer may have continued alone; connect it"
 	}
 	switch changed := r.stored == nil || *r.stored != r.mark; {

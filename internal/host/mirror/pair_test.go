@@ -235,8 +235,6 @@ func (p *pair) apply(verb string, id cluster.NodeID) {
 	switch verb {
 	case "cable-out", "cable-in":
 		p.Cable(verb == "cable-in")
-	case "address-off", "address-on":
-		n.SetAddress(verb == "address-on")
 	case "migrate":
 		p.moves = true
 	case "cut":

@@ -105,6 +105,8 @@ func (k *Keeper) promote(ctx context.Context, r *resource) error {
 // refusal explains why a resource cannot be promoted now.
 func refusal(f facts) error {
 	switch data := f.data(); {
+	case data == cluster.ReplicaDoubtful && f.PeerLacksDisk():
+		return errors.New("it " + f.Objection)
 	case data != cluster.ReplicaCurrent && f.Connected, data == cluster.ReplicaUnusable:
 		return fmt.Errorf("this copy is %s; see drbdadm status", f.Disk)
 	case data == cluster.ReplicaOutdated:

@@ -73,8 +73,28 @@ func play(p *drbdtest.Pair, schedule string, apply func(verb string, id cluster.
 		}
 		time.Sleep(seconds * time.Second)
 		p.Trace("-- %s %d", verb, id)
-		apply(verb, id)
+		if !applyToHost(p.Host(id), verb) {
+			apply(verb, id)
+		}
 	}
+}
+
+var diskVerbs = map[string]drbdtest.Disk{"disk-works": drbdtest.DiskWorks, "disk-missing": drbdtest.DiskMissing,
+	"disk-fails": drbdtest.DiskFailed, "disk-hangs": drbdtest.DiskHangs}
+
+// applyToHost carries out an event that only the model sees, and reports whether the verb is one.
+func applyToHost(h *drbdtest.Host, verb string) bool {
+	switch disk, ofDisk := diskVerbs[verb]; {
+	case ofDisk:
+		h.SetDisk(disk)
+	case verb == "disk-blank":
+		h.ReplaceDisk()
+	case verb == "address-off", verb == "address-on":
+		h.SetAddress(verb == "address-on")
+	default:
+		return false
+	}
+	return true
 }
 
 // writes reports whether the guest of a resource makes progress.

@@ -60,21 +60,25 @@ func (l *lister) suspendedMirror(s *cluster.Service, m cluster.Mirror, status st
 }
 
 func (l *lister) staleMirror(s *cluster.Service, m cluster.Mirror, status string) {
-	node := l.nodeName(m.Node)
+	node, action := l.nodeName(m.Node), ""
 	text := s.Name + " waits for its newest data: the copy of DRBD resource " + m.Resource + " on " + node
-	override := "; if the other node is lost for good, run '" + cluster.ForcePromotion(m.Resource) + "' on " + node +
+	override := " is lost for good, run '" + cluster.ForcePromotion(m.Resource) + "' on " + node +
 		"; that loses all writes which this copy lacks: everything that " + s.Name + " has written on the other node since the copies were last in sync"
 	switch {
 	case m.Data == cluster.ReplicaUnusable:
 		text += " is incomplete, down or without a disk"
 	case m.State == cluster.MirrorSyncing: // the other node has yet to report
 		text += " is being updated"
+	case m.State == cluster.MirrorDiskFailed:
+		text += " may be old, and the other node has no disk; if that disk" + override
+		action = "Run drbdadm attach " + cluster.ShellWord(m.Resource) + " on the other node when its disk works. The VM then starts by itself."
 	case m.Data == cluster.ReplicaOutdated:
-		text += " is outdated" + override
+		text += " is outdated; if the other node" + override
 	default:
-		text += " may be old" + override
+		text += " may be old; if the other node" + override
 	}
 	a := l.addService(MirrorStale, s.Name, text)
+	a.Action = cmp.Or(action, a.Action)
 	if a.Command = status; s.State == cluster.Disabled {
 		a.Severity = Warning
 	}

@@ -19,6 +19,7 @@ type Host struct {
 	powerOff func()
 	renamed  bool  // no section of DRBD's files has its name
 	address  int64 // see mirror.System.AddressID
+	disk     Disk
 	memory
 }
 
@@ -115,6 +116,16 @@ func (h *Host) State(resource string) (s drbd.State) {
 		}
 	})
 	return s
+}
+
+// Objection returns why cmand refuses a resource, as the readiness check reads it.
+func (h *Host) Objection(resource string) (text string) {
+	h.pair.do(func() {
+		if m := h.marks[resource]; m != nil {
+			text = m.Objection
+		}
+	})
+	return text
 }
 
 // Reaches reports whether the connection of a resource really works.

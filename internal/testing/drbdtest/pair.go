@@ -1,7 +1,7 @@
 // Package drbdtest is a model of DRBD 8.4 on two hosts, with protocol C and the policy resource-and-stonith. It follows
-// the behaviour that TestMirror has recorded, except that no disk fails. The model checks I19 and I37: a guest never
-// writes on a replica that lacks an acknowledged write, and DRBD never finds a split brain. Run it in a bubble of
-// testing/synctest.
+// the behaviour that TestMirror has recorded, and the source of Linux 6.1 for a lost disk. The model checks I19 and I37:
+// a guest never writes on a replica that lacks an acknowledged write, and DRBD never finds a split brain.
+// Run it in a bubble of testing/synctest.
 package drbdtest
 
 import (
@@ -34,6 +34,7 @@ type Pair struct {
 	syncTime    time.Duration
 	noticesLate bool
 	written     map[string]int // the latest acknowledged write, by resource
+	generations int
 	log         []string
 	failure     string
 }
@@ -46,8 +47,8 @@ func New(ctx context.Context, seed uint64, resources ...string) *Pair {
 	}
 	a, b := p.hosts[0], p.hosts[1]
 	for _, name := range resources {
-		here := &replica{name: name, host: a, metadata: metadata{disk: drbd.Consistent}}
-		here.peer = &replica{name: name, host: b, peer: here, metadata: here.metadata}
+		here := &replica{name: name, host: a, metadata: metadata{disk: drbd.Consistent}, kernel: kernel{diskless: true}}
+		here.peer = &replica{name: name, host: b, peer: here, metadata: here.metadata, kernel: here.kernel}
 		a.replicas, b.replicas = append(a.replicas, here), append(b.replicas, here.peer)
 	}
 	go func() {
@@ -64,7 +65,9 @@ func (p *Pair) do(change func()) {
 	change()
 	for _, r := range p.hosts[0].replicas {
 		if r.reaches() {
-			r.peerPrimary, r.peer.peerPrimary = r.peer.primary, r.primary
+			r.hear()
+			r.peer.hear()
+			r.peerDisk = r.peer.state()
 		}
 	}
 }
@@ -112,7 +115,7 @@ func (p *Pair) Written(resource string) (n int) {
 func (p *Pair) Healed(resource string) (healed bool) {
 	p.do(func() {
 		a, b := p.hosts[0].named(resource), p.hosts[1].named(resource)
-		inSync := a.reaches() && a.disk == drbd.UpToDate && b.disk == drbd.UpToDate
+		inSync := a.reaches() && a.current() && b.current()
 		twoPrimaries := a.allowsTwo || b.allowsTwo || a.primary && b.primary
 		healed = inSync && !twoPrimaries
 	})

@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/mirror"
+	"fangnetz/internal/sys/wait"
 )
 
 // commandTime is the duration of drbdadm.
@@ -80,8 +81,25 @@ func (c *Process) devices(context.Context) (all []drbd.Device, _ error) {
 	return all, err
 }
 
-func (c *Process) admin(_ context.Context, args ...string) (string, error) {
+// awaitDisk returns an error if the disk hangs until ctx ends.
+func (c *Process) awaitDisk(ctx context.Context) error {
+	for {
+		hangs := false
+		c.read(func() { hangs = c.host.disk == DiskHangs })
+		if !hangs {
+			return nil
+		}
+		if err := wait.Sleep(ctx, Tick); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *Process) admin(ctx context.Context, args ...string) (string, error) {
 	time.Sleep(commandTime)
+	if err := c.awaitDisk(ctx); err != nil {
+		return "", err
+	}
 	r := c.host.named(args[len(args)-1])
 	if args[0] == "primary" {
 		return "", c.promote(r)
@@ -97,14 +115,13 @@ func (r *replica) admin(command string, allowsTwo bool) error {
 		return errors.New("IP not found on this host")
 	}
 	switch command {
-	case "new-resource", "new-minor":
+	case "new-resource":
+	case "new-minor":
+		r.create()
 	case "attach":
-		if r.up {
-			return errors.New("the device is configured")
-		}
-		r.up, r.standAlone = true, true
+		return r.attach()
 	case "adjust":
-		r.up, r.standAlone, r.allowsTwo = true, false, false
+		return r.adjust()
 	case "secondary":
 		if r.guest != NoGuest {
 			return errStateChange
@@ -127,8 +144,27 @@ func (r *replica) admin(command string, allowsTwo bool) error {
 	return nil
 }
 
+func (r *replica) create() {
+	if !r.up {
+		r.up, r.standAlone = true, true
+	}
+}
+
+// adjust stops at the first step that fails, as drbdadm does.
+func (r *replica) adjust() error {
+	r.create()
+	if r.diskless {
+		if err := r.attach(); err != nil {
+			return err
+		}
+	}
+	r.standAlone, r.allowsTwo = false, false
+	return nil
+}
+
 func (r *replica) down() error {
-	if r.guest != NoGuest {
+	servesPeer := r.reaches() && r.peer.primary && !r.peer.current()
+	if r.guest != NoGuest || servesPeer {
 		return errStateChange
 	}
 	r.part()
@@ -142,8 +178,9 @@ func (r *replica) part() {
 		return
 	}
 	for _, o := range []*replica{r, r.peer} {
-		if o.primary && !o.peer.primary && o.peer.disk == drbd.UpToDate {
-			o.peerOutdated, o.diverged, o.peer.disk = true, true, drbd.Outdated
+		if o.primary && !o.peer.primary && o.current() && o.peer.current() {
+			o.peerOutdated, o.peer.disk = true, drbd.Outdated
+			o.diverge()
 		}
 	}
 	r.loseConnection()
@@ -158,7 +195,7 @@ func (c *Process) promote(r *replica) error {
 		if r.connected && !r.reaches() && !r.primary { // the state change tests the connection
 			r.loseConnection()
 		}
-		unusable := !r.up || r.disk == drbd.Outdated || r.disk == drbd.Inconsistent
+		unusable := !r.current() && r.state() != drbd.Consistent && !(r.connected && r.peer.current())
 		switch {
 		case r.primary:
 		case unusable, r.connected && r.peer.primary && !r.allowsTwo:
@@ -167,7 +204,10 @@ func (c *Process) promote(r *replica) error {
 			boot, connections = c.host.boot, r.connections
 			return errFencePeer
 		}
-		r.primary, r.diverged = true, r.diverged || !r.connected && !r.suspended
+		r.primary = true
+		if r.current() && !r.connected && !r.suspended {
+			r.diverge()
+		}
 		return nil
 	}
 	err := c.do(attempt)
@@ -177,10 +217,13 @@ func (c *Process) promote(r *replica) error {
 	return err
 }
 
-func (c *Process) outdate(_ context.Context, device string) error {
+func (c *Process) outdate(ctx context.Context, device string) error {
+	if err := c.awaitDisk(ctx); err != nil {
+		return err
+	}
 	return c.do(func() error {
 		r := c.at(device)
-		if r.primary {
+		if r.primary || r.diskless || r.disk == drbd.Inconsistent {
 			return errStateChange
 		}
 		if !r.connected {
