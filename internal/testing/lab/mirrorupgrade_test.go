@@ -9,16 +9,14 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestMirrorUpgrade upgrades the pair with an arbiter that the previous release's guide has set up, and rolls one host
-// back. No guest restarts. After a pulled cord, the survivor's guest still waits for the fencing, until the pair
-// has changed to a witness as the upgrade guide says.
+// TestMirrorUpgrade upgrades the pair with a witness that the previous release's guide has set up, and rolls one host
+// back. No guest restarts. After a pulled cord, the survivor's guest continues before the fencing.
 func TestMirrorUpgrade(t *testing.T) {
 	prereq.Long(t)
 	r := newMirrorRig(t, 3)
 	r.stageReleases(t)
-	r.both(t, installCmand("older")+"modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf")
-	r.setUp(t, "none")
-	r.addArbiter(t)
+	r.both(t, installCmand("older"))
+	r.setUp(t, r.serveWitness(t))
 	guests := r.addWebAndDB(t)
 	replace := func(h *Host, release string) {
 		r.sh(t, h, installCmand(release)+killDaemon)
@@ -35,6 +33,20 @@ func TestMirrorUpgrade(t *testing.T) {
 			t.Errorf("%s has restarted", vm)
 		}
 	}
+	r.outlive(t, 40, func() { r.pullCordOf(t, r.host2) })
+	r.judge(t, guests...)
+}
+
+// TestMirrorArbiter pulls a cord of a pair with an arbiter. The survivor's guest waits for the fencing, until the pair
+// has changed to a witness as the upgrade guide says.
+func TestMirrorArbiter(t *testing.T) {
+	prereq.Long(t)
+	r := newMirrorRig(t, 3)
+	r.both(t, "modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf")
+	r.setUp(t, "none")
+	r.addArbiter(t)
+	r.addWebAndDB(t)
+	t.Run("cut", r.cutAndMigrate)
 	t.Run("cord", r.waitForFencing)
 	t.Run("witness", r.changeToWitness)
 }
@@ -79,7 +91,7 @@ func (r *mirrorRig) changeToWitness(t *testing.T) {
 	r.judge(t, "web", "db")
 }
 
-// addArbiter types the commands of the guide of release 0.10.
+// addArbiter makes the third host the arbiter, and sets outage_timeout=0.
 func (r *mirrorRig) addArbiter(t *testing.T) {
 	arbiter := r.Hosts[2]
 	r.sh(t, arbiter, "rm -rf /etc/corosync/qnetd/nssdb; mkdir -p /run/corosync-qnetd")
