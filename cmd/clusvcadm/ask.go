@@ -95,9 +95,9 @@ func known(st cluster.Status, name string) string {
 	return st.FindService(strings.TrimPrefix(name, "service:"))
 }
 
-// explain prints the reason for a failure.
+// explain prints the reason for a failure, and the guests that were destroyed.
 func (c *command) explain(answer wire.Answer) {
-	if answer.Declined {
+	if answer.Declined || answer.Destroyed {
 		fmt.Fprintln(c.stderr, answer.Problem)
 	} else if answer.Problem != "" && answer.Result != cluster.Success {
 		c.hint("%s", answer.Problem)

@@ -53,3 +53,16 @@ func TestTypedLockSaysThatItLasts(t *testing.T) {
 		}
 	}
 }
+
+type destroying struct{ pair }
+
+func (*destroying) Act(context.Context, wire.Action) (wire.Answer, error) {
+	return wire.Answer{Problem: "vm:web was destroyed", Destroyed: true}, nil
+}
+
+func TestScriptIsToldOfADestroyedGuest(t *testing.T) {
+	wiretest.Serve(t, new(destroying), true)
+	if got := runAs(fixed(), "-d", "vm:web"); got != (result{"Local machine disabling vm:web...Success\n", "vm:web was destroyed\n", 0}) {
+		t.Errorf("in a pipe: %+v", got)
+	}
+}

@@ -113,6 +113,8 @@ type Answer struct {
 	DryRun  *cluster.DryRun `json:"trial,omitempty"` // set only for a dry run
 	// Declined is set if a guard has refused the request before it changed anything. clusvcadm then always prints Problem.
 	Declined bool `json:"declined,omitempty"`
+	// Destroyed is set if Problem names a guest that was switched off hard. clusvcadm then always prints Problem.
+	Destroyed bool `json:"destroyed,omitempty"`
 }
 
 // Code classifies a [Refusal].

@@ -346,6 +346,10 @@ func New(o Options, config string) *Daemon {
 	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use, mirrors: o.Mirrors}
 	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
 	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
+	d.executor.mayWait = func(ctx context.Context) (may bool) {
+		d.query(ctx, func() { may = d.core.StopsMayWait() })
+		return may
+	}
 	d.executor.moves, d.executor.keptLocks, d.healthChecks.checkRecord = &d.diskMoves, o.KeptLocks, d.executor.checkRecord
 	d.healthChecks.replacements = d.replacements
 	d.core = local.NewCore(o.Self, config, codec, time.Now())

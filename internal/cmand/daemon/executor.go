@@ -43,6 +43,7 @@ type Executor struct {
 	guard        *startGuard                                // if nil, the disks of other VMs are not checked
 	moves        *diskMoves                                 // if nil, the members are not asked before a disk move pauses its guest
 	keptLocks    func(ctx context.Context, vm string) error // may be nil
+	mayWait      func(ctx context.Context) bool             // local.Core.StopsMayWait; if nil, all stop timeouts are exact
 	meter        *meter                                     // if nil, node and VM sizes are not measured
 	vmLead       time.Duration                              // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }
@@ -137,8 +138,12 @@ func (x *Executor) executeStop(ctx context.Context, a rgmanager.Stop, t *local.T
 	if a.Hard && !t.Isolated && svc != nil && svc.VM == nil {
 		x.awaitVMs(ctx, t.Conf)
 	}
-	ctx = cluster.WithOrders(ctx, cluster.Orders{Requested: a.Requested, EndsUsers: a.EndsUsers})
-	err := x.stopFor(ctx, svc, a.Hard, t.Stop)
+	orders := cluster.Orders{Requested: a.Requested, EndsUsers: a.EndsUsers}
+	defaultTimeout := svc != nil && svc.VM != nil && !svc.VM.StopTimeoutSet
+	if a.Requested && defaultTimeout && x.mayWait != nil {
+		orders.MayWait = func() bool { return x.mayWait(ctx) }
+	}
+	err := x.stopFor(cluster.WithOrders(ctx, orders), svc, a.Hard, t.Stop)
 	if err == nil && a.Releases && x.keptLocks != nil {
 		err = x.keptLocks(ctx, svc.Name)
 	}

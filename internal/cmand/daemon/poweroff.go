@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -46,6 +47,17 @@ func (d *Daemon) ReportPowerOff(ctx context.Context, service string, failure err
 	default:
 		d.broadcastUnreplicated(ctx, unreplicated{PowerOff: &powerOff{service, cause}})
 	}
+}
+
+// withPowerOffs adds the guests that were destroyed during an action to its answer. Each announcement precedes the result
+// of its stop.
+func (d *Daemon) withPowerOffs(a wire.Action, began int64, answer wire.Answer) wire.Answer {
+	for _, e := range d.history.of(a.Service) {
+		if e.What == cluster.EntryDestroy && e.Ended >= began && a.Verb != cluster.ForceOff {
+			answer.Problem, answer.Destroyed = strings.TrimSpace(answer.Problem+"\n"+e.Service+" was destroyed by a "+e.Reason), true
+		}
+	}
+	return answer
 }
 
 // powerOffRecorded reports whether the manager has just announced the power-off of a VM on this node. It does that for

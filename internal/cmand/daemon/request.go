@@ -112,11 +112,13 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 		ctx, cancel = context.WithTimeoutCause(ctx, lockTime, errSilent)
 		defer cancel()
 	}
+	began := now()
 	r, err := d.request(ctx, func(id string) rgmanager.Event { return d.toRequest(id, by, a) })
 	if errors.Is(err, errSilent) && caller.Err() == nil {
 		return wire.Answer{Result: cluster.TryAgain, Problem: err.Error()}, nil
 	}
-	return d.warnOfLastCopies(ctx, a, wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem, Declined: r.Declined}), err
+	answer := wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem, Declined: r.Declined}
+	return d.warnOfLastCopies(ctx, a, d.withPowerOffs(a, began, answer)), err
 }
 
 // joinWait is how long after a membership change a request waits for the nodes that are joining.

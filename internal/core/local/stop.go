@@ -40,6 +40,13 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 	return about
 }
 
+// StopsMayWait reports whether this node's requested stops may outlast their timeout. A probe waits for them, and
+// the cluster for the probe.
+func (c *Core) StopsMayWait() bool {
+	m := c.replica.Manager()
+	return m != nil && !c.leaving && c.probing == nil && !m.AwaitsStops(c.local)
+}
+
 // queueStop queues a stop. A hard one does not wait for the current task of its service.
 func (c *Core) queueStop(a rgmanager.Stop) {
 	if a.Hard && c.Disarmed() {

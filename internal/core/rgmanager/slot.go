@@ -61,6 +61,15 @@ func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	return use == nil || use[k]/wholeSlot < limit
 }
 
+// AwaitsStops reports whether a shutdown, a reset or a recovery waits for the stops on a node.
+func (m *Manager) AwaitsStops(id cluster.NodeID) bool {
+	lacksSlot := func(s *service) bool {
+		return s.Job != nil && s.Job.Phase == queued && s.Job.Then == stopping && s.Job.Node == id
+	}
+	urgent := func(s *service) bool { return lacksSlot(s) && !m.requested(s.Job) }
+	return m.Empties(id) || m.node(id).PendingEviction != nil || slices.ContainsFunc(m.order, urgent)
+}
+
 // freeSlot records that a slot or memory may have become free, or that a member of an anti-affinity group
 // may have left a node. It invalidates the cached counts.
 func (m *Manager) freeSlot() { m.slotUse, m.placed, m.ledger, m.slotFreed = nil, nil, nil, true }

@@ -28,6 +28,7 @@ type limits struct {
 	cleanup time.Duration // time for libvirtd to notice that a QEMU has exited
 	again   time.Duration // interval between repeated queries
 	button  time.Duration // interval between shutdown requests; a quick repeat makes some guests cancel
+	writing time.Duration // longest shutdown of a guest that keeps writing
 	destroy time.Duration // timeout for killing a QEMU; libvirt's own is about 25 s
 	start   time.Duration // default timeout of a start, as in the RHCS vm agent
 	perGiB  time.Duration // time that the host may need to allocate or to free one GiB of a guest's memory
@@ -44,7 +45,7 @@ type limits struct {
 var defaultLimits = limits{ask: 10 * time.Second, storage: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
 	again: 500 * time.Millisecond, button: 10 * time.Second, destroy: 60 * time.Second, job: 250 * time.Millisecond,
 	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond,
-	login: 2 * time.Second, start: 300 * time.Second, perGiB: time.Second}
+	login: 2 * time.Second, start: 300 * time.Second, perGiB: time.Second, writing: 30 * time.Minute}
 
 // forMemory returns the time by which a start or an exit of QEMU may grow with the guest's memory.
 func (l limits) forMemory(size cluster.MiB) time.Duration { return time.Duration(size>>10) * l.perGiB }

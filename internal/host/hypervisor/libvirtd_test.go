@@ -127,9 +127,10 @@ type domain struct {
 	uuid          [16]byte
 	state, reason uint32 // libvirt's
 	active        bool
-	deaf          bool // to its power button
-	incoming      bool // it waits for the finish call
-	wasRunning    bool // when its migration began
+	deaf          bool   // to its power button
+	writes        uint32 // disk requests so far; each query finds one more if it is not 0
+	incoming      bool   // it waits for the finish call
+	wasRunning    bool   // when its migration began
 }
 
 func (w *world) libvirtd(t *testing.T, name string) *libvirtd {
@@ -360,6 +361,11 @@ func (d *libvirtd) call(proc uint32, args []byte) ([]byte, error) {
 		return xdr(uint32(1)), nil
 	case 14:
 		return xdr(definition), nil
+	case 64: // BLOCK_STATS: five numbers of 64 bits, of which the third counts the writes
+		if g.writes > 0 {
+			g.writes++
+		}
+		return xdr([16]byte{}, uint32(0), g.writes, [16]byte{}), nil
 	case 29:
 		return nil, nil
 	case 183:

@@ -81,7 +81,7 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 // from libvirtd, or nil.
 func timeoutCause(ctx context.Context, last error) error {
 	why := context.Cause(ctx)
-	if last == nil || errors.Is(ctx.Err(), context.Canceled) {
+	if last == nil || errors.Is(why, context.Canceled) {
 		return why
 	}
 	return fmt.Errorf("%w: %w", why, last)

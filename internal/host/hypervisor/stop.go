@@ -24,7 +24,7 @@ const stopTimeout = 120 * time.Second // default of the RHCS vm agent
 // after svc.VM.StopTimeout, or if a fault has halted its guest, which then cannot receive the request
 // (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). If the snapshot attribute is set, Stop saves
 // the VM's state instead, and falls back to a shutdown if that fails. If libvirtd does not reply, Stop
-// retries within these timeouts.
+// retries within these timeouts. cluster.Orders.MayWait extends the shutdown of a guest that still writes.
 //
 // After an error, the caller must assume that the VM is still running.
 func (h *Host) Stop(ctx context.Context, svc conf.Service) error {
@@ -137,7 +137,7 @@ func acceptsShutdown(m cluster.VM) bool {
 // shutdown asks the guest to power off. It waits until the VM has stopped, has entered a state in which it
 // cannot shut down, or limit expires.
 func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Duration) error {
-	ctx, cancel := withLimit(ctx, limit)
+	ctx, cancel := withShutdownLimit(ctx, c, name, limit)
 	defer cancel()
 	h.shutdowns.update(name, func(end *runEnd) { end.requested = true })
 	var suspended atomic.Bool
@@ -175,6 +175,29 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 		return fmt.Errorf("the guest did not shut down: %w", err)
 	}
 	return err
+}
+
+// withShutdownLimit is withLimit, but the time begins again when the guest has written to a disk and
+// cluster.Orders.MayWait agrees. Once that refuses, the context therefore ends within `limit`.
+func withShutdownLimit(ctx context.Context, c *conn, name string, limit time.Duration) (context.Context, context.CancelFunc) {
+	mayWait, began := cluster.OrdersOf(ctx).MayWait, time.Now()
+	if mayWait == nil {
+		return withLimit(ctx, limit)
+	}
+	ctx, cancel := withLimit(ctx, c.limits.writing)
+	ctx, expire := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(limit, func() { expire(timedOut(time.Since(began))) })
+	go func() {
+		defer timer.Stop()
+		for written := int64(0); ctx.Err() == nil; wait.Sleep(ctx, c.limits.button) {
+			stats, err := query(ctx, c.monitor, name, withDomain(name, func(d *libvirt.Domain) (*libvirt.DomainBlockStats, error) { return d.BlockStats("") }))
+			if err == nil && stats.WrReq != written && mayWait() {
+				written = stats.WrReq
+				timer.Reset(limit)
+			}
+		}
+	}()
+	return ctx, cancel
 }
 
 // awaitExit reports whether the QEMU of a guest that has shut down exits in the time that its memory needs.

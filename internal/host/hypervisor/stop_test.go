@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
 )
 
@@ -48,6 +49,39 @@ func TestForcedPowerOffIsReported(t *testing.T) {
 	svc.VM.StopTimeout = time.Second
 	if err := h.Stop(t.Context(), svc); err != nil || !strings.HasPrefix(reported, "vm:web: ") {
 		t.Errorf("Stop = %v and reported %q; want a forced power-off of vm:web", err, reported)
+	}
+}
+
+// Each guest ignores its power button, so its stop ends only when the wait does.
+func TestStopWaitsWhileTheGuestWrites(t *testing.T) {
+	const timeout, long = 500 * time.Millisecond, 1500 * time.Millisecond
+	for name, c := range map[string]struct {
+		writes                    uint32
+		permitted, limit, atLeast time.Duration
+	}{
+		"a silent guest":    {0, time.Hour, time.Hour, timeout},
+		"a shutdown begins": {1, long, time.Hour, 2 * timeout},
+		"the longest wait":  {1, time.Hour, long, long},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newWorld(t).libvirtd(t, "source")
+			d.put("web", true)
+			d.domains["web"].writes = c.writes
+			h := d.host(t)
+			h.limits.ask, h.limits.destroy = defaultLimits.ask, defaultLimits.destroy
+			conn := h.all()[0]
+			conn.limits.button, conn.limits.writing = 20*time.Millisecond, c.limit
+			var cause error
+			h.OnPowerOff(func(_ context.Context, _ string, err error) { cause = err })
+			svc := vm("web")
+			svc.VM.StopTimeout = timeout
+			began := time.Now()
+			err := h.Stop(cluster.WithOrders(t.Context(), cluster.Orders{MayWait: func() bool { return time.Since(began) < c.permitted }}), svc)
+			if took := time.Since(began); err != nil || took < c.atLeast || cause == nil || !strings.Contains(cause.Error(), "timed out after") {
+				t.Errorf("Stop = %v after %v, with the cause %v; want a forced power-off after at least %v", err, took, cause, c.atLeast)
+			}
+		})
 	}
 }
 

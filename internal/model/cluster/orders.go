@@ -16,6 +16,8 @@ type Orders struct {
 	Requested bool
 	// EndsUsers is set if the node is reset unless the stop succeeds. The stop may then end the users of a mount.
 	EndsUsers bool
+	// MayWait reports whether the stop of a VM may still wait for a guest that writes. It is nil if the timeout is exact.
+	MayWait func() bool
 	// InPlace is set if the start follows a stop that could not unmount. It then keeps what is still there.
 	InPlace bool
 	// WithoutUplink lets a VM migrate to a node that lacks one of its uplinks, because it would otherwise restart there.

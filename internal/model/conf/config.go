@@ -254,6 +254,7 @@ type VM struct {
 	// has been removed from cluster.conf, and such a VM is never migrated or recovered.
 
 	MigrateTimeoutSet bool          `json:"-"` // cluster.conf sets the timeout; if false, MigrateTimeout limits only the preparation of a migration
+	StopTimeoutSet    bool          `json:"-"` // cluster.conf sets the timeout, which is then exact
 	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0 means DefaultMaxDowntime
 	Memory            MemoryPath    `json:"-"` // migration_transport and migration_network
 	NoAutoConverge    bool          `json:"-"` // migrate_auto_converge="no"

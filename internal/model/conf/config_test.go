@@ -127,7 +127,7 @@ func TestEverySettingIsRead(t *testing.T) {
 				Depend: "vm:w", DependMode: "soft", Priority: 4, VM: &VM{XMLFile: "/x", Path: "/p", Snapshot: "/s", Migrate: "pause",
 					MigrateOptions: "--o", Tunnelled: true, Mapping: "a:b", UseVirsh: "1", StatusProgram: "/bin/true", Hypervisor: "qemu",
 					HypervisorURI: "qemu:///x", MigrationURI: "qemu+ssh://%s/x", NoKill: true,
-					StartTimeout: 10 * time.Second, StopTimeout: time.Minute, MigrateTimeout: time.Hour, MigrateTimeoutSet: true,
+					StartTimeout: 10 * time.Second, StopTimeout: time.Minute, MigrateTimeout: time.Hour, MigrateTimeoutSet: true, StopTimeoutSet: true,
 					StatusInterval: 9 * time.Second, StatusTimeout: 10 * time.Second, DeepInterval: 2 * time.Minute, DeepTimeout: 45 * time.Second, Guest: Guest{ReadyTimeout: 300 * time.Second}}},
 			{Type: "vm", Name: "w", Resources: []string{"vm:w"}, Autostart: true, DependMode: "hard", Children: true, VM: &VM{Migrate: "live", Hypervisor: "auto",
 				HypervisorURI: "auto", MigrationURI: "auto", StartTimeout: 300 * time.Second, StopTimeout: 120 * time.Second,

@@ -351,7 +351,11 @@ func (r *reader) action(e *etree.Element, vm *VM) {
 	case "start":
 		set("timeout", &vm.StartTimeout)
 	case "stop":
-		set("timeout", &vm.StopTimeout)
+		var timeout time.Duration
+		set("timeout", &timeout)
+		if timeout > 0 {
+			vm.StopTimeout, vm.StopTimeoutSet = timeout, true
+		}
 	case "migrate":
 		var timeout time.Duration
 		if set("timeout", &timeout); timeout > 0 {

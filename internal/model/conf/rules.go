@@ -213,7 +213,7 @@ var rmRules = []Rule{
 		Attrs: []Attribute{
 			{"name", "status|start|stop|migrate", "", "", "The operation. Other names are ignored.", RHCS},
 			{"depth", "0|10|*", "", "", "Status check level: 0 (the default) queries libvirt, 10 also runs status_program, and * selects both.", RHCS},
-			{"timeout", Time, "", "", "Timeout of the operation. The defaults are 300 s and one more per GiB of memory for start, 120 s for stop, 10 s for status and 20 s for status at depth 10. By default a migration has no timeout while it makes progress. During a start or stop, an unresponsive libvirt is retried until the timeout. A VM that is still running after the stop timeout is destroyed; that can take another 60 s and one more per GiB, or 20 s if libvirt is still unresponsive.", RHCS},
+			{"timeout", Time, "", "", "Timeout of the operation. The defaults are 300 s and one more per GiB of memory for start, 120 s for stop, 10 s for status and 20 s for status at depth 10. By default a migration has no timeout while it makes progress, and the timeout of a requested stop begins again whenever the guest writes, for up to 30 minutes. During a start or stop, an unresponsive libvirt is retried until the timeout. A VM that is still running after the stop timeout is destroyed; that can take another 60 s and one more per GiB, or 20 s if libvirt is still unresponsive.", RHCS},
 			{"interval", Time, "", "", "Interval between status checks. The default is 30 s, or 60 s at depth 10.", RHCS},
 		}},
 }
