@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"fangnetz/internal/admin/backup"
@@ -63,6 +64,11 @@ func (c *command) reportAdded(ctx context.Context) {
 		return
 	}
 	fmt.Fprint(c.stderr, c.added.alarms(facts, getopt.Width(c.stderr)))
+	for _, service := range c.added.services {
+		if details, _ := c.added.client.Details(ctx, service); details.NoACPI {
+			c.hint("Warning: "+cluster.NoACPIWarning+".\n  "+cluster.NoACPIRemedy, service, cluster.ShellWord(strings.TrimPrefix(service, "vm:")))
+		}
+	}
 	if c.added.starts(facts.Status) {
 		c.hint("The start has not ended yet. Run clustat later for the alarms.")
 	}

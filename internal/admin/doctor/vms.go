@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -140,6 +141,9 @@ func guestAccess(_ context.Context, h *host, out *notes) error {
 		}
 		if !m.domain.HasAgentChannel() {
 			noChannel = append(noChannel, m.FullName())
+		}
+		if m.domain.LacksACPI() {
+			out.warn(fmt.Sprintf(cluster.NoACPIRemedy, cluster.ShellWord(m.Name)), cluster.NoACPIWarning, m.FullName())
 		}
 		if m.domain.MaySleep() {
 			sleepers = append(sleepers, m.FullName())

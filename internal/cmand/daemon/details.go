@@ -38,7 +38,7 @@ func (s *recordSyncer) Details(ctx context.Context, service string) (cluster.VMD
 	details := cluster.VMDetails{Interfaces: domxml.InterfacesOf(definition), Snapshots: []cluster.VMSnapshot{}}
 	if domain, err := domxml.Parse(definition); err == nil {
 		types, listens := domain.Displays()
-		details.NoDisplay, details.NoViewer = len(types) == 0, !listens
+		details.NoDisplay, details.NoViewer, details.NoACPI = len(types) == 0, !listens, domain.LacksACPI()
 	}
 	for _, snapshot := range record.Snapshots {
 		created, state := domxml.SnapshotOf(snapshot.XML)

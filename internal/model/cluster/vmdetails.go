@@ -7,7 +7,14 @@ type VMDetails struct {
 	// NoDisplay is set if the VM has no display, and NoViewer if it has none that virt-viewer can reach.
 	NoDisplay bool `json:"no_display,omitempty"`
 	NoViewer  bool `json:"no_viewer,omitempty"`
+	NoACPI    bool `json:"no_acpi,omitempty"` // no shutdown request can reach the guest
 }
+
+// NoACPIWarning and NoACPIRemedy are formats for the name of a VM with VMDetails.NoACPI.
+const (
+	NoACPIWarning = "%s has no ACPI, so each stop switches it off hard"
+	NoACPIRemedy  = "virt-xml %s --edit --features acpi=on # applies at the next start"
+)
 
 // VMInterface is a network interface in the definition of a VM.
 type VMInterface struct {

@@ -73,10 +73,16 @@ func (d *Domain) SeesHostCPU() bool {
 	return d.CPU.Mode == "host-passthrough" || d.CPU.Mode == "maximum" && d.Type == "kvm"
 }
 
+func (d *Domain) isX86() bool { return slices.Contains([]string{"", "x86_64", "i686"}, d.OS.Type.Arch) }
+
 // MaySleep reports whether the guest can suspend itself to RAM. QEMU offers that on x86 unless it is switched off.
-func (d *Domain) MaySleep() bool {
-	x86 := slices.Contains([]string{"", "x86_64", "i686"}, d.OS.Type.Arch)
-	return x86 && bool(d.ACPI) && d.Sleep.Enabled != "no"
+func (d *Domain) MaySleep() bool { return d.isX86() && bool(d.ACPI) && d.Sleep.Enabled != "no" }
+
+// LacksACPI reports whether no shutdown request can reach the guest. libvirt also uses a guest agent for that, and
+// only x86 needs ACPI for its power button.
+func (d *Domain) LacksACPI() bool {
+	needsACPI := d.isX86() && (d.Type == "kvm" || d.Type == "qemu")
+	return needsACPI && !bool(d.ACPI) && !d.HasAgentChannel()
 }
 
 type switched struct {
