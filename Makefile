@@ -219,13 +219,14 @@ install: build ## install on this host or under DESTDIR
 	install -D -m 644 -t $(SYSTEMD)/cmand.service.d contrib/systemd/cmand.service.d/*
 	install -D -m 644 -t $(SYSTEMD)/session-.scope.d contrib/systemd/session-.scope.d/*
 	install -D -m 644 -t $(SYSTEMD)/dlm.service.d contrib/systemd/dlm.service.d/*
+	install -D -m 644 -t $(SYSTEMD)/libvirt-guests.service.d contrib/systemd/libvirt-guests.service.d/*
 	for u in lvmlockd lvmlocks; do install -D -m 644 -t $(SYSTEMD)/$$u.service.d contrib/systemd/lvmlockd.service.d/*; done
 	for u in cmand ssh sshd; do install -d $(SYSTEMD)/$$u.service.wants && ln -sf ../ricci.service $(SYSTEMD)/$$u.service.wants; done
 	for l in cman rgmanager; do ln -sf cmand.service $(SYSTEMD)/$$l.service; done
 	install -D -m 644 contrib/systemd/cmand.sysusers $(DESTDIR)/usr/lib/sysusers.d/cmand.conf
 	install -D -m 644 contrib/systemd/cmand.tmpfiles $(DESTDIR)/usr/lib/tmpfiles.d/cmand.conf
 	install -D -m 644 -t $(DESTDIR)/usr/lib/firewalld/services contrib/firewalld/*
-	install -D -m 755 -t $(DESTDIR)/usr/lib/fangnetz contrib/etc/init contrib/etc/fence-peer
+	install -D -m 755 -t $(DESTDIR)/usr/lib/fangnetz contrib/etc/init contrib/etc/fence-peer contrib/etc/guests
 	install -d $(DESTDIR)$(INITD)
 	for l in cman qdiskd rgmanager clvmd gfs2 luci ricci; do ln -sf /usr/lib/fangnetz/init $(DESTDIR)$(INITD)/$$l; done
 	install -D -m 644 -t $(DOC) README.md SECURITY.md CHANGELOG.md docs/*.md

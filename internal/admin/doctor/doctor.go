@@ -81,10 +81,8 @@ type Host struct {
 	DiskDifferences func(svc conf.Service) []string
 	// Readiness checks whether VMs can start on this node.
 	Readiness func(ctx context.Context, req readiness.Request) readiness.Report
-	// LockManager returns the name of libvirt's disk lock manager. LibvirtGuests reports whether
-	// libvirt-guests is enabled, and where. `etc` is the path of the /etc directory to read.
-	LockManager   func(etc string) (string, error)
-	LibvirtGuests func(etc string) (on bool, where string)
+	// LockManager returns the name of libvirt's disk lock manager. `etc` is the path of the /etc directory to read.
+	LockManager func(etc string) (string, error)
 	// Metadata asks a fence agent for its metadata.
 	Metadata func(agent string) (*fence.Metadata, error)
 	// Space measures the file system that contains path.

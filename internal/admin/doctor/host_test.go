@@ -102,8 +102,7 @@ func healthy(t *testing.T) *fixture {
 			return readiness.Report{HostUUID: "u1", Problems: map[string]readiness.Problems{"vm:vm1": f.problems},
 				Uses: map[string][]readiness.Target{"vm:vm1": {{Need: cluster.Need{Kind: cluster.NeedMount, Name: "/srv/nfs"}}}}}
 		},
-		LockManager:   func(string) (string, error) { return "lockd", nil },
-		LibvirtGuests: func(string) (bool, string) { return false, "" },
+		LockManager: func(string) (string, error) { return "lockd", nil },
 		Metadata: func(string) (*fence.Metadata, error) {
 			m := &fence.Metadata{Default: "reboot", Actions: []fence.Action{{Name: "on"}, {Name: "off"}, {Name: "reboot"}, {Name: "status"}}}
 			for _, name := range []string{"action", "ip", "username", "password", "delay", "plug"} {

@@ -12,14 +12,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// libvirt records the versions of libvirtd and QEMU. It also warns if libvirt-guests is enabled, because that
-// service would start and stop VMs independently of cmand.
+// libvirt records the versions of libvirtd and QEMU.
 func libvirt(ctx context.Context, h *host, out *notes) error {
 	if !slices.ContainsFunc(h.Conf.Services, func(s conf.Service) bool { return s.VM != nil }) {
 		return nil
-	}
-	if on, where := h.LibvirtGuests(h.path("/etc")); on {
-		out.warn("systemctl disable libvirt-guests", "libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages; keep it only for guests outside cluster.conf", strings.TrimPrefix(where, strings.TrimSuffix(h.Root, "/")))
 	}
 	text, err := h.Run(ctx, "virsh", "-c", conf.DefaultURI, "version", "--daemon")
 	if errors.Is(err, exec.ErrNotFound) {

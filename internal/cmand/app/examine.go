@@ -93,8 +93,8 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 			return hypervisor.CheckDirectPath(ctx, dialer, vm, node)
 		},
 		Certificates: func(vm *conf.VM) error { return hypervisor.CheckCertificates(ctx, "/", vm, me.Name) },
-		LockManager:  hypervisor.LockManager, LibvirtGuests: hypervisor.LibvirtGuests,
-		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
+		LockManager:  hypervisor.LockManager,
+		Definition:   func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
 		Readiness: func(ctx context.Context, req readiness.Request) readiness.Report {
 			return checkReadiness(ctx, p, req, false)
 		},

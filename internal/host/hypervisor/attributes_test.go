@@ -246,23 +246,16 @@ func (n *notes) want(t *testing.T, text string) {
 }
 
 func TestAdvice(t *testing.T) {
-	const guests = "systemd/system/multi-user.target.wants/libvirt-guests.service"
 	tests := map[string]struct {
 		files map[string]string
 		want  string // of all advice, each on a line
 	}{
-		"no qemu.conf":           {nil, "libvirt disk locking is disabled"},
-		"not set":                {map[string]string{"libvirt/qemu.conf": "#lock_manager = \"lockd\"\nuser = \"root\"\n"}, "libvirt disk locking is disabled"},
-		"nop":                    {map[string]string{"libvirt/qemu.conf": "lock_manager = \"nop\"\n"}, "libvirt disk locking is disabled"},
-		"lockd":                  {map[string]string{"libvirt/qemu.conf": "lock_manager=\"lockd\" # ours\n"}, ""},
-		"sanlock":                {map[string]string{"libvirt/qemu.conf": "\n lock_manager = 'sanlock'\n"}, ""},
-		"libvirt-guests":         {map[string]string{"libvirt/qemu.conf": "lock_manager = \"lockd\"\n", guests: ""}, "libvirt-guests is enabled"},
-		"libvirt-guests, masked": {map[string]string{"libvirt/qemu.conf": "lock_manager = \"lockd\"\n", guests: "", "systemd/system/libvirt-guests.service": ""}, ""},
-		"libvirt-guests, old":    {map[string]string{"libvirt/qemu.conf": "lock_manager = \"lockd\"\n", "rc3.d/S99libvirt-guests": ""}, "libvirt-guests is enabled"},
-		"guests, Debian's":       {map[string]string{"libvirt/qemu.conf": "lock_manager = \"lockd\"\n", guests: "", "default/libvirt-guests": "#ON_BOOT=ignore\n"}, ""},
-		"guests, started":        {map[string]string{"libvirt/qemu.conf": "lock_manager = \"lockd\"\n", guests: "", "default/libvirt-guests": "ON_BOOT=start\n"}, "libvirt-guests is enabled"},
-		"guests, not started":    {map[string]string{"libvirt/qemu.conf": "lock_manager = \"lockd\"\n", guests: "", "sysconfig/libvirt-guests": "ON_BOOT=ignore\n"}, ""},
-		"unreadable":             {map[string]string{"libvirt/qemu.conf/x": ""}, "cannot determine"},
+		"no qemu.conf": {nil, "libvirt disk locking is disabled"},
+		"not set":      {map[string]string{"libvirt/qemu.conf": "#lock_manager = \"lockd\"\nuser = \"root\"\n"}, "libvirt disk locking is disabled"},
+		"nop":          {map[string]string{"libvirt/qemu.conf": "lock_manager = \"nop\"\n"}, "libvirt disk locking is disabled"},
+		"lockd":        {map[string]string{"libvirt/qemu.conf": "lock_manager=\"lockd\" # ours\n"}, ""},
+		"sanlock":      {map[string]string{"libvirt/qemu.conf": "\n lock_manager = 'sanlock'\n"}, ""},
+		"unreadable":   {map[string]string{"libvirt/qemu.conf/x": ""}, "cannot determine"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

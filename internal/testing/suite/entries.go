@@ -48,6 +48,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("container systemd", "bookworm", "-containers "+documents+"systemd.md"),
 		stockEntry("container login", "bookworm", "-containers -hosts=1 "+documents+"login.md"),
 		stockEntry("container services", "bookworm", "-containers -volumes=witness,web,db "+documents+"servicehosts.md docs/from-rhcs.md "+documents+"services.md"),
+		stockEntry("container unmanaged guests", "bookworm", "-containers -hosts=1 "+documents+"unmanaged.md"),
 		stockEntry("container shutdown", "bookworm", "-containers -hosts=3 "+documents+"shutdown.md"),
 		stockEntry("container reboot three", "bookworm", "-containers -hosts=3 "+documents+"reboot.md"),
 		stockEntry("container reboot pair", "bookworm", "-containers "+documents+"reboot.md"),
