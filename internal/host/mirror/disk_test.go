@@ -75,3 +75,15 @@ func TestAdministratorEndsTheDoubt(t *testing.T) {
 		s.wantWrites(2, "web")
 	})
 }
+
+// The next cmand finds the resources up, but without their disks and their connections.
+func TestLateDiskIsAttachedAfterARestart(t *testing.T) {
+	onSite(t, 1, 40, webAndDB, func(s site) {
+		s.play("0 disk-missing 1; 0 cut 1; 20 up 1; 10 restart 1")
+		if state := s.DRBD.Host(1).State("web"); state.Disk != drbd.Diskless {
+			s.DRBD.Fail("node 1 has %+v; want no disk", state)
+		}
+		time.Sleep(10 * time.Second)
+		s.awaitRepair()
+	})
+}

@@ -57,7 +57,8 @@ func (k *Keeper) round(ctx context.Context) (replicas []cluster.Replica, _ error
 		k.update(r, func() {
 			r.mark = followAddress(r.mark, address, f.State)
 			f.Mark = r.mark
-			r.raised = r.raised || f.Up && (r.raiseAt.IsZero() || f.Connected && f.Disk != drbd.Diskless)
+			attached := f.Disk != drbd.Diskless || f.Primary // a Primary has had its disk
+			r.raised = r.raised || f.Up && attached && (r.raiseAt.IsZero() || f.Connected)
 			r.mark.Promoted = r.mark.Promoted || f.Primary && f.claim == OwnsGuest
 			raise := !r.raised && time.Now().After(r.raiseAt)
 			if due := raise || r.problem == "" && f.upkeep() != nothing; due && !r.tending {
