@@ -137,10 +137,13 @@ func (f facts) doubts(a absence) bool {
 // meets a peer without a disk.
 func mayBeOld(s drbd.State) bool { return s.Disk != drbd.UpToDate && s.Disk != drbd.Inconsistent }
 
-// unconfirmed also holds beside a peer without a disk, until an administrator promotes the replica.
+// unconfirmed also holds beside a peer without a disk, until the replica is accepted.
 func (f facts) unconfirmed() bool {
-	return f.Unconfirmed() || f.Disk == drbd.UpToDate && f.PeerLacksDisk() && !f.Primary
+	return f.Unconfirmed() || f.Disk == drbd.UpToDate && f.PeerLacksDisk() && !f.accepted()
 }
+
+// accepted reports whether an administrator has promoted the replica, or the guest runs on it.
+func (f facts) accepted() bool { return f.Primary && (!f.Promoted || f.claim == OwnsGuest) }
 
 // ownsGuest reports whether the peer has no guest that could continue on its replica.
 func (f facts) ownsGuest() bool {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/testing/drbdtest"
 )
 
 // bootsWithoutDisk has node 1 boot without its volumes and without a carrier. Its address arrives later.
@@ -50,6 +51,19 @@ func TestPeerWithoutDiskConfirmsNothing(t *testing.T) {
 	}
 }
 
+// Node 2 stalls as the target of a migration, whose paused QEMU keeps it Primary until it meets node 1 again.
+func TestLeftoverPrimaryConfirmsNothing(t *testing.T) {
+	onSite(t, 1, 180, []string{"web"}, func(s site) {
+		s.DRBD.NoticeLate()
+		s.play("0 migrate 2; 1 freeze 2; 15 disk-fails 1; 0 stop-web 1")
+		if err := s.DRBD.Host(2).SetGuest("web", drbdtest.Paused); err != nil {
+			s.DRBD.Fail("node 2 is not Primary: %v", err)
+		}
+		s.play("5 thaw 2")
+		s.wantRefused()
+	})
+}
+
 // The guests need the disk of node 2 while they run on node 1, and after they have moved.
 func TestFailedDiskStopsNoGuest(t *testing.T) {
 	onSite(t, 1, 40, webAndDB, func(s site) {
@@ -64,16 +78,23 @@ func TestFailedDiskStopsNoGuest(t *testing.T) {
 
 // One forced promotion is enough, also for later starts.
 func TestAdministratorEndsTheDoubt(t *testing.T) {
-	onSite(t, 1, 40, []string{"web"}, func(s site) {
-		s.play("0 cable-out 1; 30 cut 1; " + bootsWithoutDisk)
-		s.wantRefused()
-		s.DRBD.Host(2).Accept("web")
-		time.Sleep(time.Minute)
-		s.wantWrites(2, "web")
-		s.play("0 stop-web 2; 10 start-web 2")
-		time.Sleep(10 * time.Second)
-		s.wantWrites(2, "web")
-	})
+	for name, schedule := range map[string]string{
+		"it is outdated": "0 cable-out 1; 30 cut 1; " + bootsWithoutDisk,
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, 1, 40, []string{"web"}, func(s site) {
+				s.play(schedule)
+				s.wantRefused()
+				s.DRBD.Host(2).Accept("web")
+				s.play("1 start-web 2")
+				time.Sleep(time.Minute)
+				s.wantWrites(2, "web")
+				s.play("0 stop-web 2; 10 start-web 2")
+				time.Sleep(10 * time.Second)
+				s.wantWrites(2, "web")
+			})
+		})
+	}
 }
 
 // The next cmand finds the resources up, but without their disks and their connections.
