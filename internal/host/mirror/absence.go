@@ -46,6 +46,9 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 	}
 	for _, r := range k.where(mayDoubt) {
 		f := k.factsOf(ctx, r, devices)
+		if f.entry.Node == k.Self && f.PeerLacksDisk() && f.accepted() { // no resynchronization can end that entry
+			k.update(r, func() { r.healed = f.entry })
+		}
 		doubted := f.doubts(missed)
 		k.update(r, func() { r.doubted, r.peerLacksDisk = doubted, f.PeerLacksDisk() })
 		anyDoubt = anyDoubt || doubted && k.read(r).managed

@@ -80,6 +80,7 @@ func TestFailedDiskStopsNoGuest(t *testing.T) {
 func TestAdministratorEndsTheDoubt(t *testing.T) {
 	for name, schedule := range map[string]string{
 		"it is outdated": "0 cable-out 1; 30 cut 1; " + bootsWithoutDisk,
+		"it is listed":   "0 isolate 2; 15 disk-fails 1; 0 stop-web 1; 5 rejoin 2; 0 cable-in 2; 20 start-web 2",
 	} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, 1, 40, []string{"web"}, func(s site) {
