@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"context"
+	"math/bits"
 	"net"
 	"os"
 	"testing"
@@ -21,13 +22,15 @@ func TestMain(m *testing.M) {
 // site is a pair of real daemons with a witness. web begins on node 1, and db on node 2.
 type site struct {
 	*daemontest.MirrorPair
-	ctx context.Context
+	ctx  context.Context
+	turn chan struct{} // a lock for events, because a crash comes at any time
 }
 
 // withSite runs a test on a healthy pair, and returns the model's failure.
 func withSite(t *testing.T, seed uint64, outageTimeout int, vms []string, test func(site)) string {
-	s := site{daemontest.NewMirrorPair(t, seed, outageTimeout, vms...), t.Context()}
+	s := site{daemontest.NewMirrorPair(t, seed, outageTimeout, vms...), t.Context(), make(chan struct{}, 1)}
 	defer s.Close()
+	defer s.play("0 crash/0 1; 0 crash/0 2")
 	s.Boot(1)
 	s.Boot(2)
 	s.awaitRepair()
@@ -40,6 +43,12 @@ var webAndDB = []string{"web", "db"}
 func (s site) play(schedule string) { play(s.DRBD, schedule, s.apply) }
 
 func (s site) apply(verb string, id cluster.NodeID) {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	if n, isCrash := crashPoint(verb); isCrash {
+		s.DRBD.Host(id).Crash(n, func() { s.apply("restart", id) })
+		return
+	}
 	s.Change(func(site *daemontest.Site) {
 		switch h := &site.Hosts[id-1]; verb {
 		case "cable-out", "cable-in":
@@ -50,6 +59,8 @@ func (s site) apply(verb string, id cluster.NodeID) {
 			site.CableOut, h.SwitchOut, h.BMCDead = true, true, true
 		case "rejoin":
 			h.SwitchOut, h.BMCDead = false, false
+		case "fence-fails", "fence-hangs", "fence-late", "fence-works":
+			h.BMCDead, h.BMCHangs, h.BMCLate = verb == "fence-fails", verb == "fence-hangs", verb == "fence-late"
 		case "witness-hangs", "witness-works":
 			site.WitnessHangs = verb == "witness-hangs"
 		case "freeze", "thaw":
@@ -111,10 +122,9 @@ func (s site) haltAfter(n *daemontest.Node, id cluster.NodeID) {
 // awaitRepair ends all faults, and waits until each guest writes on a mirror that is in sync.
 func (s site) awaitRepair() {
 	s.Change(func(site *daemontest.Site) { *site = daemontest.Site{} })
-	s.play("0 address-on 1; 0 address-on 2; 0 disk-works 1; 0 disk-works 2")
+	s.play(mendHosts)
 	for deadline := time.Now().Add(15 * time.Minute); !s.inOrder() && time.Now().Before(deadline); time.Sleep(5 * time.Second) {
-		s.Boot(1)
-		s.Boot(2)
+		s.play("0 up 1; 0 up 2")
 	}
 	if !s.inOrder() {
 		wantRepaired(s.DRBD, s.VMs...)
@@ -143,12 +153,14 @@ func (s site) inOrder() bool {
 // TestDaemons plays random faults on real daemons with a witness (I19, I37). No guest writes on old data, and all run
 // again when the faults have ended.
 func TestDaemons(t *testing.T) {
+	hosts := theme{verbs: "isolate isolate isolate rejoin rejoin freeze freeze thaw thaw cut cut cord cord up up cable-out cable-in switch-out switch-in " +
+		"witness-hangs witness-works restart crash leave shutdown expected expected migrate address-off address-on"}
 	search{
 		seeds: 30,
-		verbs: "isolate isolate isolate rejoin rejoin freeze freeze thaw thaw cut cut cord cord up up cable-out cable-in switch-out switch-in " +
-			"witness-hangs witness-works restart leave shutdown expected expected migrate address-off address-on",
+		themes: append(sharedThemes("isolate rejoin freeze thaw shutdown expected witness-hangs"), hosts, hosts,
+			theme{"0 isolate 2; 15 disk-fails 1; ", "rejoin rejoin cable-in cable-in cut up up restart crash disk-works address-off address-on"}), // node 2 is listed
 	}.run(t, func(t *testing.T, seed uint64, schedule string) string {
-		return withSite(t, seed, []int{40, 180}[seed%2], webAndDB, func(s site) {
+		return withSite(t, seed, []int{40, 180}[bits.OnesCount64(seed)%2], webAndDB, func(s site) {
 			s.play(schedule)
 			time.Sleep(time.Minute)
 			s.awaitRepair()

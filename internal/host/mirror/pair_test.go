@@ -20,13 +20,16 @@ import (
 type pair struct {
 	*drbdtest.Pair
 	config *conf.Config
+	ctx    context.Context
 
 	mu          sync.Mutex // of the rest, and of the nodes
 	random      *rand.Rand
 	nodes       [2]*node
 	isolated    *node // it has lost the cluster network and its quorum
 	owner       *node // nil while the guest runs nowhere
-	busy, moves bool  // an operation is in progress; a migration is wanted
+	crashes     int
+	fencing     string // "" while it works, or else the verb of its fault
+	busy, moves bool   // an operation is in progress; a migration is wanted
 }
 
 type node struct {
@@ -34,7 +37,8 @@ type node struct {
 	pair     *pair
 	peer     *node
 	cmand    *cmand
-	downAt   time.Time // when the cluster counts it as down; zero while it may run guests
+	down     bool // the cluster knows that it runs no guest
+	losses   int  // a fencing ends if the node returns, or is lost again
 	handover cluster.Handover
 	replicas []cluster.Replica
 }
@@ -59,8 +63,6 @@ func (p *pair) do(change func()) {
 	change()
 }
 
-func (n *node) isDown() bool { return !n.downAt.IsZero() && time.Now().After(n.downAt) }
-
 func (c *cmand) Inventory(context.Context) (mirror.Inventory, error) {
 	return mirror.Inventory{Config: c.node.pair.config, Disks: map[string][]string{guest: images}}, nil
 }
@@ -73,7 +75,7 @@ func (c *cmand) View(context.Context, cluster.NodeID, []string) mirror.View {
 		return mirror.View{Busy: true}
 	}
 	v := mirror.View{Present: p.isolated != n, Owner: p.owner == n, Busy: p.busy}
-	if v.Present && n.peer.isDown() {
+	if v.Present && n.peer.down {
 		v.Peer = mirror.Down
 	} else if n.peer.cmand != nil && p.isolated == nil {
 		v.Peer, v.PeerReplicas = mirror.Member, n.peer.replicas
@@ -112,12 +114,29 @@ func (c *cmand) AwaitDown(ctx context.Context, _ cluster.NodeID) error {
 	return ctx.Err()
 }
 
-func (c *cmand) Fence(context.Context, cluster.NodeID) error {
-	if c.ctx.Err() != nil {
-		return errNotMember
+func (c *cmand) Fence(ctx context.Context, _ cluster.NodeID) error {
+	p := c.node.pair
+	err := errors.Join(p.awaitBMC(ctx), c.ctx.Err())
+	p.Trace("node %d fences its peer: %v", c.node.ID, err)
+	if err == nil {
+		p.do(c.node.peer.fence)
 	}
-	c.node.pair.do(func() { c.node.peer.cut(0) })
-	return nil
+	return err
+}
+
+// awaitBMC returns when a fence device has answered, or has failed to.
+func (p *pair) awaitBMC(ctx context.Context) error {
+	for began := time.Now(); ctx.Err() == nil; time.Sleep(drbdtest.Tick) {
+		var fault string
+		p.do(func() { fault = p.fencing })
+		switch {
+		case fault == "fence-fails":
+			return errors.New("the fence device has failed")
+		case fault == "", fault == "fence-late" && time.Since(began) >= time.Minute:
+			return nil
+		}
+	}
+	return ctx.Err()
 }
 
 func (c *cmand) Report(_ context.Context, replicas []cluster.Replica) {
@@ -134,7 +153,10 @@ func (n *node) start() {
 		n.pair.do(func() { h = n.handover })
 		return n.Guest(guest) != drbdtest.NoGuest, h
 	}})
-	n.cmand, n.downAt, n.replicas = c, time.Time{}, nil
+	n.cmand, n.down, n.replicas = c, false, nil
+	if n.pair.isolated != n {
+		n.losses++
+	}
 	c.Listen()
 	go c.Keeper.Run(c.ctx)
 }
@@ -146,24 +168,43 @@ func (n *node) kill() {
 	}
 }
 
-func (n *node) cut(fencing time.Duration) {
+func (n *node) cut() {
 	n.kill()
 	n.PowerOff()
 	n.handover = ""
 	if n.pair.isolated == n {
 		n.pair.isolated = nil
 	}
-	if n.downAt.IsZero() {
-		n.downAt = time.Now().Add(fencing)
-	}
+}
+
+func (n *node) fence() {
+	n.cut()
+	n.down = true
+}
+
+// fenceAfter is the cluster's own fencing of a lost node, which it repeats until that succeeds.
+func (n *node) fenceAfter(delay time.Duration) {
+	n.losses++
+	p, loss := n.pair, n.losses
+	go func() {
+		time.Sleep(delay)
+		for p.awaitBMC(p.ctx) != nil && p.ctx.Err() == nil {
+			time.Sleep(5 * time.Second)
+		}
+		p.do(func() {
+			if n.losses == loss {
+				n.fence()
+			}
+		})
+	}()
 }
 
 // manage starts the guest where it may, and migrates it on request.
-func (p *pair) manage(ctx context.Context) {
-	for turn := 0; ctx.Err() == nil; turn++ {
+func (p *pair) manage() {
+	for turn := 0; p.ctx.Err() == nil; turn++ {
 		time.Sleep(2 * time.Second)
 		p.mu.Lock()
-		if o := p.owner; o != nil && o.Guest(guest) == drbdtest.NoGuest && (o.isDown() || o.cmand != nil) {
+		if o := p.owner; o != nil && o.Guest(guest) == drbdtest.NoGuest && (o.down || o.cmand != nil) {
 			p.owner = nil
 		}
 		var operation func()
@@ -172,7 +213,7 @@ func (p *pair) manage(ctx context.Context) {
 		case p.isolated != nil: // its fencing is pending
 		case p.owner == nil && n.cmand != nil:
 			operation, p.owner = n.cmand.startGuest, n
-		case p.moves && p.owner != nil && bothMembers && p.owner.State(guest).InSync():
+		case p.moves && p.owner != nil && bothMembers && p.owner.MayMigrate(guest):
 			operation = p.owner.cmand.migrate
 		}
 		p.busy, p.moves = operation != nil, false
@@ -232,16 +273,32 @@ func (p *pair) apply(verb string, id cluster.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := p.nodes[id-1]
+	if point, isCrash := crashPoint(verb); isCrash {
+		n.Crash(point, func() { p.do(func() { p.crashes++; n.restart() }) })
+		return
+	}
 	switch verb {
+	case "fence-fails", "fence-hangs", "fence-late":
+		p.fencing = verb
+	case "fence-works":
+		p.fencing = ""
+	case "stop":
+		if p.owner != nil && !p.busy {
+			_ = p.owner.SetGuest(guest, drbdtest.NoGuest) // a suspended guest stays
+		}
 	case "cable-out", "cable-in":
 		p.Cable(verb == "cable-in")
 	case "migrate":
 		p.moves = true
 	case "cut":
-		n.cut(5 * time.Second)
+		n.cut()
+		n.fenceAfter(5 * time.Second)
 	case "isolate":
 		p.isolate(n)
 	case "rejoin":
+		if p.isolated != nil {
+			p.isolated.losses++
+		}
 		p.isolated = nil
 	case "up":
 		n.start()
@@ -260,13 +317,7 @@ func (p *pair) isolate(n *node) {
 		return
 	}
 	p.isolated = n
-	time.AfterFunc(time.Duration(5+p.random.IntN(40))*time.Second, func() {
-		p.do(func() {
-			if p.isolated == n {
-				n.cut(0)
-			}
-		})
-	})
+	n.fenceAfter(time.Duration(5+p.random.IntN(40)) * time.Second)
 }
 
 func (n *node) restart() {
@@ -276,7 +327,7 @@ func (n *node) restart() {
 	n.kill()
 	time.AfterFunc(3*time.Second, func() {
 		n.pair.do(func() {
-			if n.On() && n.downAt.IsZero() {
+			if n.On() && !n.down {
 				n.start()
 			}
 		})
@@ -294,39 +345,49 @@ func (n *node) leave() {
 	c.Keeper.Leave(c.ctx, false)
 	n.pair.mu.Lock()
 	n.kill()
-	n.downAt = time.Now()
+	n.down = true
 }
 
-// TestPair plays faults on two Keepers (I19, I37). The guest never writes on old data, DRBD reports no split brain,
-// and the mirror heals without an administrator.
-func TestPair(t *testing.T) {
+// withPair plays a schedule on a healthy pair, and then ends all faults.
+func withPair(t *testing.T, seed uint64, schedule string) *pair {
 	doc, err := conf.Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>`+
 		`<clusternode name="n2" nodeid="2"/></clusternodes><rm drbd="manage"><vm name="a"/></rm></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	config, _ := doc.Config()
+	ctx, cancel := context.WithCancel(t.Context())
+	p := &pair{Pair: drbdtest.New(ctx, seed, guest), config: config, ctx: ctx, random: rand.New(rand.NewPCG(seed, 2))}
+	p.nodes = [2]*node{{Host: p.Host(1), pair: p}, {Host: p.Host(2), pair: p}}
+	p.nodes[0].peer, p.nodes[1].peer = p.nodes[1], p.nodes[0]
+	go p.manage()
+	const repair = "; 60 cable-in 1; 0 fence-works 1; " + mendHosts + "; 0 up 1; 0 up 2; 150 up 1; 0 up 2; 90 up 1"
+	play(p.Pair, "0 up 1; 0 up 2; 60 up 1; "+schedule+repair, p.apply)
+	wantRepaired(p.Pair, guest)
+	cancel()
+	p.do(func() { p.nodes[0].fence(); p.nodes[1].fence() })
+	time.Sleep(time.Minute) // for the goroutines to end
+	return p
+}
+
+// TestPair plays faults on two Keepers (I19, I37). The guest never writes on old data, DRBD reports no split brain,
+// and the mirror heals when the faults have ended.
+func TestPair(t *testing.T) {
 	search{
 		seeds: 200,
-		verbs: "cable-out cable-out cable-in migrate migrate cut cut up up restart leave isolate rejoin address-off address-on",
+		themes: append(sharedThemes("stop stop leave"),
+			theme{verbs: "cable-out cable-out cable-in migrate migrate cut cut up up restart crash leave isolate rejoin address-off address-on"}),
 		kept: []string{
 			"5 leave 2; 5 cable-out 1; 40 cut 1; 10 up 2", // DRBD still calls the replica of node 2 UpToDate
 			"5 cable-out 1; 40 cut 1; 1 cut 2; 10 up 2",
 			"5 cable-out 1; 40 cut 1",
 			"1 leave 1; 1 address-off 1; 20 address-on 1", // no cmand sees the address go
 			"5 cut 2; 40 cut 1; 10 up 2",
+			"0 cable-out 1; 30 cut 1; " + bootsWithoutDisk + "; 20 restart 2",
+			"0 disk-fails 1; 20 disk-fails 2; 0 stop 1; 10 disk-works 1",                    // the older disk returns first
+			"0 cable-out 1; 20 disk-fails 1; 0 disk-fails 2; 0 cable-in 1; 20 disk-works 2", // likewise, beside the running guest
+			"0 fence-fails 2; 0 disk-hangs 2; 0 cable-out 2; 100 up 1",
+			"0 fence-hangs 2; 0 disk-hangs 2; 0 cable-out 2; 100 up 1",
 		},
-	}.run(t, func(t *testing.T, seed uint64, schedule string) string {
-		ctx, cancel := context.WithCancel(t.Context())
-		p := &pair{Pair: drbdtest.New(ctx, seed, guest), config: config, random: rand.New(rand.NewPCG(seed, 2))}
-		p.nodes = [2]*node{{Host: p.Host(1), pair: p}, {Host: p.Host(2), pair: p}}
-		p.nodes[0].peer, p.nodes[1].peer = p.nodes[1], p.nodes[0]
-		go p.manage(ctx)
-		play(p.Pair, "0 up 1; 0 up 2; 60 up 1; "+schedule+"; 60 cable-in 1; 0 address-on 1; 0 address-on 2; 0 up 1; 0 up 2; 150 up 1; 0 up 2; 90 up 1", p.apply)
-		wantRepaired(p.Pair, guest)
-		cancel()
-		p.do(func() { p.nodes[0].cut(0); p.nodes[1].cut(0) })
-		time.Sleep(time.Minute) // for the goroutines to end
-		return p.Failure()
-	})
+	}.run(t, func(t *testing.T, seed uint64, schedule string) string { return withPair(t, seed, schedule).Failure() })
 }

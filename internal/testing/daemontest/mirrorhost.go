@@ -89,7 +89,7 @@ func (h mirrorHost) Destroy(ctx context.Context, name string) error {
 
 func (h mirrorHost) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error) {
 	vm, target := svc.Name, h.pair.DRBD.Host(otherOf(h.ID))
-	if !h.drbd.State(vm).InSync() {
+	if !h.drbd.MayMigrate(vm) {
 		return true, errors.New("the mirror is not in sync")
 	}
 	h.setHandover(vm, cluster.HandoverPending)
@@ -119,7 +119,8 @@ func (h mirrorHost) blocks(_ context.Context, _ string, exceptManaged bool) bool
 	})
 }
 
-// bmcs is one node's access to the fence devices of a MirrorPair. It implements daemon.Fencer and daemon.Inquirer.
+// bmcs is one node's access to the fence devices of a MirrorPair. It implements daemon.Fencer, daemon.FenceRunner and
+// daemon.Inquirer.
 type bmcs struct {
 	*World
 	pair *MirrorPair
@@ -133,7 +134,14 @@ const (
 
 // reach returns when the victim's BMC has answered, or has failed to.
 func (b bmcs) reach(ctx context.Context, victim cluster.NodeID) error {
-	err, hosts := wait.Sleep(ctx, time.Second), b.pair.Site().Hosts
+	err := wait.Sleep(ctx, time.Second)
+	if b.pair.Site().Hosts[victim-1].BMCLate {
+		err = wait.Sleep(ctx, time.Minute)
+	}
+	for err == nil && b.pair.Site().Hosts[victim-1].BMCHangs {
+		err = wait.Sleep(ctx, time.Second)
+	}
+	hosts := b.pair.Site().Hosts
 	if own := hosts[b.self-1]; err == nil && (own.SwitchOut || own.Frozen || hosts[victim-1].BMCDead) {
 		return errors.Join(errors.New("connection timed out"), wait.Sleep(ctx, bmcTimeout))
 	}
@@ -158,6 +166,14 @@ func (b bmcs) Fence(ctx context.Context, _ *conf.Config, a rgmanager.Fence) ([]c
 		b.pair.Cut(a.Victim)
 	}
 	return []cluster.Attempt{{}}, nil
+}
+
+func (b bmcs) Method(ctx context.Context, c *conf.Config, node cluster.NodeID, index int, selfFence time.Duration) ([]cluster.Attempt, error) {
+	return b.Fence(ctx, c, rgmanager.Fence{Victim: node, Method: index, SelfFence: selfFence})
+}
+
+func (b bmcs) Unfence(context.Context, *conf.Config, cluster.NodeID) ([]cluster.Attempt, error) {
+	return nil, errors.ErrUnsupported
 }
 
 func (b bmcs) Evict(context.Context, cluster.NodeID) error { return nil }

@@ -52,6 +52,8 @@ type Site struct {
 // HostFaults has the faults of one host.
 type HostFaults struct {
 	SwitchOut, BMCDead, Frozen bool
+	BMCHangs                   bool // it answers when that ends
+	BMCLate                    bool // it needs a minute
 }
 
 type server struct {
@@ -131,7 +133,8 @@ func (p *MirrorPair) equip(id cluster.NodeID, o *daemon.Options) {
 	h.keeper = &mirror.Keeper{Guest: h.guestRuns, Log: o.Log}
 	h.process, h.alive = host.Start(h.keeper)
 	o.Hypervisor, o.Mirrors, o.Blocks = h, h.keeper, h.blocks
-	o.Fencer, o.Inquirer = bmcs{p.World, p, id}, bmcs{p.World, p, id}
+	devices := bmcs{p.World, p, id}
+	o.Fencer, o.FenceRunner, o.Inquirer = devices, devices, devices
 	o.EpochStore, o.Witness, o.Quorum, o.SetOutdated, o.Device = q, q, q, q.setOutdated, q.status
 	o.Disk, o.Self.Watchdog = new(Disk).Files(), watchdogTime
 	p.witness.with(id, func(own, _ *witnessBlock) {

@@ -76,6 +76,10 @@ func (r *replica) attach() error {
 		return errors.New("can only attach to the data that the device has served")
 	}
 	r.trace("attaches its disk")
+	if r.connected && r.peer.refusesPeer() {
+		r.loseConnection()
+		r.peer.loseConnection()
+	}
 	wasPrimary := r.primary
 	r.diskless, r.primary = false, false // a Primary that has no disk yet may become the target
 	accepted := !r.connected || r.compare()

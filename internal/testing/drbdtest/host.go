@@ -20,6 +20,8 @@ type Host struct {
 	renamed  bool  // no section of DRBD's files has its name
 	address  int64 // see mirror.System.AddressID
 	disk     Disk
+	crashIn  int // see Crash
+	crashed  func()
 	memory
 }
 
@@ -72,6 +74,10 @@ func (h *Host) SetAddress(present bool) {
 		}
 	})
 }
+
+// Crash kills the host's cmand at the nth point from now, and then calls `crashed`. There is a point before and after each
+// DRBD command and each change of a file. The count continues in a later cmand. 0 cancels it.
+func (h *Host) Crash(n int, crashed func()) { h.pair.do(func() { h.crashIn, h.crashed = n, crashed }) }
 
 // Rename changes the host name, or restores it.
 func (h *Host) Rename(renamed bool) { h.pair.do(func() { h.renamed = renamed }) }
@@ -126,6 +132,12 @@ func (h *Host) Objection(resource string) (text string) {
 		}
 	})
 	return text
+}
+
+// MayMigrate is the hypervisor's check of a migration away from this host.
+func (h *Host) MayMigrate(resource string) (may bool) {
+	h.pair.do(func() { may = h.named(resource).device().CheckMigration("") == nil })
+	return may
 }
 
 // Reaches reports whether the connection of a resource really works.

@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/mirror"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -50,7 +51,66 @@ func (h *Host) Start(k *mirror.Keeper) (*Process, context.Context) {
 }
 
 // Listen lets DRBD's handler reach the Keeper.
-func (c *Process) Listen() { c.host.pair.do(func() { c.host.process = c }) }
+// Call it before the Keeper runs.
+func (c *Process) Listen() {
+	c.Keeper.Cluster = observer{c.Keeper.Cluster, c.host.pair}
+	c.host.pair.do(func() { c.host.process = c })
+}
+
+// observer notes which replicas the cluster has excluded. The result of Cluster.Fence excludes nothing; a power cut does.
+type observer struct {
+	mirror.Cluster
+	pair *Pair
+}
+
+func (o observer) View(ctx context.Context, peer cluster.NodeID, vms []string) mirror.View {
+	v := o.Cluster.View(ctx, peer, vms)
+	if v.Peer == mirror.Down && peer != 0 {
+		o.pair.do(func() {
+			for _, r := range o.pair.Host(peer).replicas {
+				r.excluded = true
+			}
+		})
+	}
+	return v
+}
+
+func (o observer) ListStale(ctx context.Context, peer cluster.NodeID, resource string) error {
+	err := o.Cluster.ListStale(ctx, peer, resource)
+	if err == nil {
+		o.pair.do(func() { o.pair.Host(peer).named(resource).excluded = true })
+	}
+	return err
+}
+
+// step is Process.do for a DRBD command or the change of a file. cmand can be killed just before it, and just after it.
+func (c *Process) step(change func() error) error {
+	return c.do(func() error {
+		if c.crashes() {
+			return errEnded
+		}
+		err := change()
+		if c.crashes() {
+			return errEnded
+		}
+		return err
+	})
+}
+
+func (c *Process) crashes() bool {
+	h := c.host
+	if h.crashIn == 0 {
+		return false
+	}
+	h.crashIn--
+	if h.crashIn > 0 {
+		return false
+	}
+	h.pair.trace("cmand is killed on node %d", h.ID)
+	c.Kill()
+	go h.crashed()
+	return true
+}
 
 func (c *Process) do(change func() error) (err error) {
 	c.host.pair.do(func() {
@@ -104,7 +164,7 @@ func (c *Process) admin(ctx context.Context, args ...string) (string, error) {
 	if args[0] == "primary" {
 		return "", c.promote(r)
 	}
-	return "", c.do(func() error {
+	return "", c.step(func() error {
 		r.trace("drbdadm %v", args[:len(args)-1])
 		return r.admin(args[0], slices.Contains(args, "--allow-two-primaries=yes"))
 	})
@@ -127,6 +187,8 @@ func (r *replica) admin(command string, allowsTwo bool) error {
 			return errStateChange
 		}
 		r.primary = false
+	case "resume-io":
+		r.suspended = false
 	case "net-options":
 		r.allowsTwo = allowsTwo
 	case "connect":
@@ -210,9 +272,9 @@ func (c *Process) promote(r *replica) error {
 		}
 		return nil
 	}
-	err := c.do(attempt)
+	err := c.step(attempt)
 	if err == errFencePeer && r.callHandler(boot, connections) {
-		return c.do(attempt)
+		return c.step(attempt)
 	}
 	return err
 }
@@ -221,7 +283,7 @@ func (c *Process) outdate(ctx context.Context, device string) error {
 	if err := c.awaitDisk(ctx); err != nil {
 		return err
 	}
-	return c.do(func() error {
+	return c.step(func() error {
 		r := c.at(device)
 		if r.primary || r.diskless || r.disk == drbd.Inconsistent {
 			return errStateChange
@@ -280,7 +342,7 @@ func (c *Process) marks() (marks map[string]*drbd.Mark) {
 }
 
 func (c *Process) setMark(resource string, m *drbd.Mark) error {
-	return c.do(func() error {
+	return c.step(func() error {
 		delete(c.host.marks, resource)
 		if m != nil {
 			c.host.marks[resource] = new(*m)
@@ -294,4 +356,11 @@ func (c *Process) trust() (t mirror.Trust) {
 	return t
 }
 
-func (c *Process) setTrust(t mirror.Trust) { c.read(func() { c.host.trust = t }) }
+// setTrust counts as a step unless it only renews the time, as each reading of DRBD does.
+func (c *Process) setTrust(t mirror.Trust) {
+	write, old := c.step, c.trust()
+	if old.At.IsZero() == t.At.IsZero() && old.Listable == t.Listable {
+		write = c.do
+	}
+	_ = write(func() error { c.host.trust = t; return nil }) // the caller is dead if that fails
+}

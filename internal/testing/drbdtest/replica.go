@@ -15,6 +15,8 @@ type replica struct {
 	name string
 	host *Host
 	peer *replica
+	// excluded is set if the replica has been unusable, down or listed as stale since it was last in sync.
+	excluded bool
 	metadata
 	kernel
 }
@@ -153,6 +155,9 @@ func (r *replica) write() {
 	if !r.primary || served.last != p.written[r.name] {
 		p.fail("the guest of %s on node %d writes after write %d, but %d was acknowledged", r.name, r.host.ID, served.last, p.written[r.name])
 	}
+	if !r.connected && !r.peer.excluded {
+		p.fail("the guest of %s on node %d writes alone, but its peer is neither outdated, nor fenced, nor listed", r.name, r.host.ID)
+	}
 	p.written[r.name]++
 	served.last = p.written[r.name]
 	if r.connected && r.peer.current() {
@@ -219,7 +224,7 @@ func (r *replica) shakeHands() {
 	}
 	bothPrimary := r.primary && r.peer.primary
 	switch {
-	case r.refusesPeer(), r.peer.refusesPeer():
+	case !r.peer.diskless && r.refusesPeer(), !r.diskless && r.peer.refusesPeer():
 	case r.allowsTwo != r.peer.allowsTwo, bothPrimary && !r.allowsTwo, !r.compare():
 		r.trace("the handshake fails")
 		r.standAlone, r.peer.standAlone = true, true
@@ -234,10 +239,10 @@ func (r *replica) shakeHands() {
 	}
 }
 
-// refusesPeer ends the handshake of a Primary without a disk whose peer has another generation. That peer may have
+// refusesPeer ends the handshake of a Primary without a disk whose peer offers another generation. That peer may have
 // counted the connection by then.
 func (r *replica) refusesPeer() bool {
-	if !r.diskless || !r.primary || r.peer.diskless || r.peer.generation == r.exposed {
+	if !r.diskless || !r.primary || r.peer.generation == r.exposed {
 		return false
 	}
 	r.trace("can only connect to the data that it has served")
