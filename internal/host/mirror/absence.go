@@ -67,7 +67,7 @@ func (k *Keeper) devices(ctx context.Context) ([]drbd.Device, error) {
 
 // absence returns what this node may have missed. The caller holds Keeper.reading.
 func (k *Keeper) absence(v View) absence {
-	if v.Present && k.present.Listable && !v.ListsStale { // a peer of release 0.10 has dropped its entries
+	if v.Present && k.present.Listable && !v.ListsStale { // the removal of the witness has dropped the entries
 		k.downgradedAt = time.Now()
 	}
 	switch {
