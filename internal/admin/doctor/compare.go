@@ -44,8 +44,6 @@ var comparisons = []comparison{
 		differs: "the corosync authentication key differs between the nodes (%[2]s); a restarted node cannot rejoin"},
 	{subject: "mtu", severity: cluster.FoundWarning, command: "ip link set INTERFACE mtu NUMBER",
 		differs: "the cluster network interfaces have different MTUs (%[1]s: %[2]s)"},
-	{subject: "processor", severity: cluster.FoundWarning, command: "virsh edit VM # use a CPU model that all nodes support; the processors check prints one",
-		differs: "%[1]s uses CPU mode host-passthrough, but the nodes have different CPUs (%[2]s); live migration may crash the guest"},
 	{subject: "uplinks", severity: cluster.FoundError, command: "bridge link # add the missing port, also to the network configuration; a dummy port marks a bridge as isolated",
 		differs: "%[1]s has an uplink port on only some nodes (%[2]s); its VMs cannot reach the network on the others"},
 	{subject: "disk", severity: cluster.FoundError, command: "ls -l %[1]s", hidden: true,

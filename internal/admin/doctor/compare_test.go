@@ -22,7 +22,6 @@ func TestCompare(t *testing.T) {
 		"keys":                 {facts{"ring key": {"key": ""}}, facts{"ring key": {"key": "b"}}, "error ring key (n1; n2)"},
 		"MTUs":                 {facts{"mtu": {"link 0": "1500"}}, facts{"mtu": {"link 0": "9000"}}, "warning mtu link 0: n1 1500; n2 9000"},
 		"disks":                {facts{"disk": {"/dev/vg/lv": "a"}}, facts{"disk": {"/dev/vg/lv": "b"}}, "error disk /dev/vg/lv is not the same disk"},
-		"processors":           {facts{"processor": {"vm:a": "Xeon"}}, facts{"processor": {"vm:a": "EPYC"}}, "warning processor vm:a uses CPU mode host-passthrough"},
 		"iSCSI here alone":     {facts{"iscsi": {"iqn.x": ""}}, facts{}, "warning iscsi iqn.x exists on n1 but not on n2"},
 		"a volume group":       {facts{"volume group": {"u": "vg"}}, facts{"volume group": {"u": "vg"}}, "warning lvm n1, n2 share volume group vg"},
 		"volume groups of one": {facts{"volume group": {"u": "vg"}}, facts{"volume group": {"w": "vg"}}, ""},

@@ -10,39 +10,20 @@ import (
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 )
 
 const hostModel = "host model" // subject of the fact that holds libvirt's description of the node's CPU
 
-// processors records this node's CPU model for each VM that uses host-passthrough and may run on other
-// nodes. Compare warns if the models differ, because live migration may then crash the guest. It also records
-// the input of Baseline.
+// processors records the input of Baseline.
 func processors(ctx context.Context, h *host, out *notes) error {
-	model := readiness.HostCPU(h.Root)
-	for _, m := range h.vms() {
-		if m.domain.SeesHostCPU() && !m.alone && model != "" {
-			out.fact("processor", m.FullName(), model)
-		}
-	}
 	if !slices.ContainsFunc(h.vms(), func(m vm) bool { return !m.alone }) {
 		return nil
 	}
 	text, _ := h.Run(ctx, "virsh", "-c", conf.DefaultURI, "domcapabilities") // the libvirt check reports a failure
-	var caps struct {
-		Modes []struct {
-			Name    string `xml:"name,attr"`
-			Model   string `xml:"model"`
-			Content string `xml:",innerxml"`
-		} `xml:"cpu>mode"`
-	}
-	if xml.Unmarshal([]byte(text), &caps) != nil {
-		return nil
-	}
-	for _, mode := range caps.Modes {
-		if mode.Name == "host-model" && mode.Model != "" {
-			out.fact(hostModel, "cpu", "<cpu>"+oneLine(mode.Content)+"</cpu>")
-			out.fact(hostModel, "name", model)
-		}
+	if cpu := domxml.HostModel(text); cpu != "" {
+		out.fact(hostModel, "cpu", oneLine(cpu))
+		out.fact(hostModel, "name", readiness.HostCPU(h.Root))
 	}
 	return nil
 }

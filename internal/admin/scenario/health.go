@@ -15,7 +15,7 @@ var healthVerbs = []verb{
 	{name: "break", syntax: "NEED NODE [SERVICE]", run: (*World).setNeed,
 		help: "break a need of one service or of all services on the node: " + strings.Join(simhost.NeedNames(), ", ")},
 	{name: "repair", syntax: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
-	{name: "cpu", syntax: "MODEL NODE [SERVICE]", help: "set the node's CPU model; one VM, or all, use host-passthrough there", run: (*World).setCPU},
+	{name: "cpu", syntax: "MODEL NODE [SERVICE]", help: "set the node's CPU model, with features as in xeon+avx+rtm; one VM, or all, use host-passthrough there", run: (*World).setCPU},
 	{name: "guest", syntax: "SERVICE LOAD", run: (*World).setLoad,
 		help: "set the disk load of a running VM: " + strings.Join(simhost.Loads, ", ")},
 	{name: "backoff", silent: true, help: "simulate retries, crash loop delays and resumes, whose timers are otherwise left out",

@@ -30,6 +30,7 @@ var changedDecisions = []struct{ release, change, files string }{
 	{"0.9.0", "a VM is not failed if the result of its migration is unknown", `0.1.0/libvirt_does_not_answer
 		0.3.0/libvirt_does_not_answer 0.5.0/libvirt_does_not_answer`},
 	{"0.9.0", "a service without an exclusive disk is retried", "0.8.0/service_guarded 0.8.0/service_retry"},
+	{"0.12.0", "a guest with host-passthrough does not migrate to another CPU", "0.5.0/same_cpu"},
 }
 
 // The files in testdata/RELEASE stand for users' scenarios, and must never be edited. Each is stored under the first

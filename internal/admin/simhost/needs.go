@@ -56,7 +56,8 @@ func (h *Host) Broken(service string, needs ...string) bool {
 
 // Health returns the problems that probes would find on this host.
 func (h *Host) Health() (report cluster.NodeHealth) {
-	report.CPU, report.Passthrough = h.CPU, h.Passthrough
+	cpu := strings.Split(h.CPU, "+")
+	report.CPU, report.Features, report.Passthrough = cpu[0], slices.Sorted(slices.Values(cpu[1:])), h.Passthrough
 	if len(h.broken) == 0 {
 		return report
 	}

@@ -170,7 +170,7 @@ func (p *preview) refuse(a rgmanager.Action) string {
 	case rgmanager.Migrate:
 		source := p.report(a.Service, a.On, p.conf.NodeName(a.To))
 		target, fit := p.report(a.Service, a.To, ""), cmp.Or(p.fits[a.To].Ready, &readiness.Report{})
-		for _, text := range readiness.GuestWarnings(a.Service, source, target, *fit) {
+		for _, text := range readiness.GuestWarnings(a.Service, *fit) {
 			p.warn(a.Service, a.To, text)
 		}
 		if busy := source.Problems[a.Service].Summary(readiness.Busy); busy != "" && p.requested {
@@ -194,8 +194,7 @@ func (p *preview) report(service string, node cluster.NodeID, peer string) (r re
 	if a.Ready != nil {
 		otherRoute := func(p readiness.Problem) bool { return p.Need.Kind == cluster.NeedLogin && p.Need.Name != peer }
 		problems := slices.DeleteFunc(slices.Clone(a.Ready.Problems[service]), otherRoute)
-		r = readiness.Report{HostUUID: a.Ready.HostUUID, Hooks: a.Ready.Hooks, Problems: map[string]readiness.Problems{service: problems},
-			CPU: a.Ready.CPU, Passthrough: a.Ready.Passthrough}
+		r = readiness.Report{HostUUID: a.Ready.HostUUID, Hooks: a.Ready.Hooks, Problems: map[string]readiness.Problems{service: problems}}
 		text = problems.Summary(cluster.Caution, cluster.Unknown, cluster.Unchecked)
 	}
 	p.warn(service, node, text)

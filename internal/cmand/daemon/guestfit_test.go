@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,14 +17,18 @@ import (
 	"fangnetz/internal/testing/daemontest"
 )
 
-// Node 3 has another CPU, and lacks the machine type of the running guest.
+// Node 3 lacks the machine type of the running guest, and later a CPU feature.
 func TestUnequalHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := daemontest.New(t, 3)
 		defer c.Close()
+		var lacksFeature atomic.Bool
 		c.Adjust = func(id cluster.NodeID, o *daemon.Options) {
 			check := func(_ context.Context, req readiness.Request) readiness.Report {
-				r := readiness.Report{CPU: fmt.Sprint("model ", id/3), Passthrough: map[string]bool{"vm:a": true}}
+				r := readiness.Report{CPU: fmt.Sprint("model ", id/3), Features: []string{"avx", "rtm"}, Passthrough: map[string]bool{"vm:a": true}}
+				if id == 3 && lacksFeature.Load() {
+					r.Features = []string{"avx"}
+				}
 				if len(req.MigrateTo["vm:a"]) > 0 {
 					r.Guests = []readiness.Guest{{Platform: readiness.Platform{Machine: "q35-9"}, Services: []string{"vm:a"}}}
 				}
@@ -42,8 +47,15 @@ func TestUnequalHosts(t *testing.T) {
 		warnings := func(to cluster.NodeID) string {
 			return strings.Join(act(t, c, 2, wire.Action{Verb: cluster.Migrate, Service: "vm:a", Target: to, DryRun: true}, cluster.Success).DryRun.Warnings, "\n")
 		}
-		if got := warnings(3); !strings.Contains(got, "vm:a on node3: no q35-9") || !strings.Contains(got, "from (model 0) to (model 1)") {
-			t.Errorf("warnings for node3 = %q; want the machine type and the CPU", got)
+		if got := warnings(3); got != "vm:a on node3: no q35-9" {
+			t.Errorf("warnings for node3 = %q; want the machine type", got)
+		}
+		lacksFeature.Store(true)
+		for _, dryRun := range []bool{true, false} {
+			got := act(t, c, 2, wire.Action{Verb: cluster.Migrate, Service: "vm:a", Target: 3, DryRun: dryRun}, cluster.RunsOnOriginal)
+			if !strings.Contains(got.Problem, "the CPU of node3 lacks rtm; clusvcadm -r vm:a -m node3") || !dryRun && !got.Declined {
+				t.Errorf("the answer is %+v; want a refusal with its cause and command", got)
+			}
 		}
 		if got := warnings(2); got != "" {
 			t.Errorf("warnings for node2 = %q; want none", got)

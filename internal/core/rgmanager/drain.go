@@ -151,8 +151,13 @@ func (m *Manager) drainMove(s *service) *job {
 		return nil
 	}
 	m.setHome(s, id)
-	return &job{Kind: s.moveKind(), Origin: id, Target: target, Drain: id,
+	j := &job{Kind: s.moveKind(), Origin: id, Target: target, Drain: id,
 		Why: reason.New(whyNodeDrained, m.nodeName(id), m.why(s, target, online))}
+	if refusal := m.cpuRefusal(s, target); !refusal.IsZero() && !m.Locked && m.mayMove(s, id, target) {
+		j.Kind = relocate
+		j.addReason(refusal)
+	}
+	return j
 }
 
 // drainTarget returns the node to which a drain moves an idle service, or why the service stays. p is the service's

@@ -81,7 +81,7 @@ func (m *Manager) returnObstacle(s *service, online cluster.NodeIDs) reason.Reas
 	case m.onProbation(id):
 		return reason.New(whyReturnsAfterDelay)
 	}
-	return reason.Reason{}
+	return m.cpuRefusal(s, id)
 }
 
 // stay applies nofailback when a node rejoins: services in a nofailback domain stay where the node's

@@ -21,6 +21,12 @@ func (m *Manager) migrateOn(s *service) {
 		m.laterFor(s, func(s *service) { m.finish(s, cluster.Failure) })
 		return
 	}
+	if why := m.cpuRefusal(s, j.Target); !why.IsZero() {
+		j.Fault, j.declined = why, true
+		j.addReason(why)
+		m.laterFor(s, func(s *service) { m.finish(s, cluster.RunsOnOriginal) })
+		return
+	}
 	if !m.hasSlot(moveSlot, j.Node) || !m.hasSlot(moveSlot, j.Target) {
 		j.Phase, j.Then = queued, migrating
 		m.awaitSlot(s, moveSlot, j.Node, j.Target)
@@ -30,7 +36,6 @@ func (m *Manager) migrateOn(s *service) {
 	m.acquire(s)
 	s.suspect(j.Target)
 	m.note(s.Owner, "notice", "Migrating %s to %s", s.name, m.nodeName(j.Target))
-	m.warnOfCPU(s, j.Target)
 	s.PendingMigration = &pendingMigration{Op: m.opOf(s), From: j.Node, To: j.Target}
 	m.do(Migrate{Op: j.Op, On: j.Node, Service: s.name, To: j.Target, Within: m.evacuationLimit(m.node(j.Node)),
 		Force: !m.yieldsToBusy(s, j), Unthrottled: j.balances(), WithoutUplink: m.restartsWithoutUplink(s)})
@@ -196,6 +201,9 @@ func (m *Manager) arrived(s *service) {
 	m.note(j.Node, "notice", "Migration of %s to %s completed", s.name, m.nodeName(j.Target))
 	if source := m.node(j.Node); source.leaves() {
 		source.Logins.Repeated = false
+	}
+	if had := m.guestFeatures(s); m.seesHostCPU(s) && len(had) > 0 {
+		s.SpareFeatures = missingFrom(had, m.Health(j.Target).Features)
 	}
 	m.adopt(s, j.Target)
 	s.suspect(copies...)

@@ -7,21 +7,75 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A guest with host-passthrough can crash after a live migration to another CPU model, and libvirt does not check
-// that. A VM that must leave its node therefore prefers one with the same CPU, and an optional move keeps the CPU.
+// A guest with host-passthrough can crash after a live migration to a CPU that lacks one of its features, and libvirt
+// does not check that. Such a migration is refused. A VM that must leave its node prefers one with its features, and
+// otherwise restarts.
 
-var whyOtherCPU = reason.Define("other-cpu", "different CPU")
+var (
+	whyOtherCPU = reason.Define("other-cpu", "different CPU")
+	whyLacksCPU = reason.Define("lacks-cpu", "the guest uses host-passthrough, and the CPU of {0} lacks {1}; clusvcadm -r {2} -m {0} restarts it there")
+)
 
-// changesCPU reports whether a live migration to a node would give a guest with host-passthrough another CPU
-// model. An unknown model counts as the same.
-func (m *Manager) changesCPU(s *service, to cluster.NodeID) bool {
-	source, target := m.Nodes[s.Owner], m.Nodes[to]
-	live := s.migratory() && (s.Job == nil || s.Job.Kind == migrate)
-	if !live || source == nil || target == nil || !cluster.DifferentCPUs(source.Health.CPU, target.Health.CPU) {
-		return false
-	}
-	_, exposed := slices.BinarySearch(source.Health.Passthrough, s.name)
+// seesHostCPU reports whether a VM uses host-passthrough on its owner.
+func (m *Manager) seesHostCPU(s *service) bool {
+	_, exposed := slices.BinarySearch(m.Health(s.Owner).Passthrough, s.name)
 	return exposed
+}
+
+// guestFeatures returns the CPU features that a guest with host-passthrough found when it started.
+func (m *Manager) guestFeatures(s *service) []string {
+	return missingFrom(s.SpareFeatures, m.Health(s.Owner).Features)
+}
+
+// missingFrom returns the wanted features that a sorted list lacks.
+func missingFrom(sorted, wanted []string) []string {
+	return filter(wanted, func(f string) bool { _, found := slices.BinarySearch(sorted, f); return !found })
+}
+
+// lackedCPU names what a live migration to a node would take from a guest with host-passthrough, or returns "". If
+// the features are unknown, the models decide. An unknown model counts as the same.
+func (m *Manager) lackedCPU(s *service, to cluster.NodeID) string {
+	source, target := m.Health(s.Owner), m.Health(to)
+	switch live := s.migratory() && (s.Job == nil || s.Job.Kind == migrate); {
+	case !live || !m.seesHostCPU(s):
+	case len(source.Features) > 0 && len(target.Features) > 0:
+		return cluster.Abbreviate(missingFrom(target.Features, m.guestFeatures(s)))
+	case cluster.DifferentCPUs(source.CPU, target.CPU):
+		return "its model (" + source.CPU + ")"
+	}
+	return ""
+}
+
+func (m *Manager) changesCPU(s *service, to cluster.NodeID) bool { return m.lackedCPU(s, to) != "" }
+
+// cpuRefusal returns why a VM may not migrate to a node, or the zero Reason.
+func (m *Manager) cpuRefusal(s *service, to cluster.NodeID) reason.Reason {
+	if m.protocol < featureCPUFeatures || !m.changesCPU(s, to) {
+		return reason.Reason{}
+	}
+	return reason.New(whyLacksCPU, m.nodeName(to), m.lackedCPU(s, to), s.name)
+}
+
+// restartsToMove reports whether a drain would restart a VM, because its best target lacks its CPU.
+func (m *Manager) restartsToMove(s *service) bool {
+	return m.seesHostCPU(s) && !m.cpuRefusal(s, m.migrationTarget(s)).IsZero()
+}
+
+// SupportedHealth returns the part of a report that all members understand.
+func (m *Manager) SupportedHealth(h cluster.NodeHealth) cluster.NodeHealth {
+	if m.protocol < featureCPUFeatures {
+		h.Features = nil
+	}
+	return h
+}
+
+func (m *Manager) forgetFeatures() {
+	for _, n := range m.allNodes {
+		n.Health.Features = nil
+	}
+	for _, s := range m.order {
+		s.SpareFeatures = nil
+	}
 }
 
 // keepingCPU returns the candidates that have the guest's CPU, and are at least as healthy as the node `rival`.
@@ -29,19 +83,13 @@ func (m *Manager) keepingCPU(s *service, candidates cluster.NodeIDs, rival clust
 	return filter(candidates, func(id cluster.NodeID) bool { return !m.changesCPU(s, id) && m.fitness(s, id) <= m.fitness(s, rival) })
 }
 
-// staysOnCPU reports whether a VM forgoes a failback in order to keep its CPU, and logs that. A VM may return to the
-// node that it had to leave, and may leave a node that has a fault.
+// staysOnCPU reports whether a VM forgoes a failback in order to keep its CPU, and logs that. With release 0.11, a VM may
+// return to the node that it had to leave, and may leave a node that has a fault.
 func (m *Manager) staysOnCPU(s *service, to cluster.NodeID) bool {
-	stays := m.changesCPU(s, to) && s.Home != to && !m.hasProblem(s, s.Owner, harmsRunningVM)
+	excepted := m.protocol < featureCPUFeatures && (s.Home == to || m.hasProblem(s, s.Owner, harmsRunningVM))
+	stays := m.changesCPU(s, to) && !excepted
 	if stays {
 		m.note(s.Owner, "notice", "%s does not fail back to %s, because it uses host-passthrough and that node has a different CPU", s.name, m.nodeName(to))
 	}
 	return stays
-}
-
-// warnOfCPU logs the risk of a migration that changes the guest's CPU.
-func (m *Manager) warnOfCPU(s *service, to cluster.NodeID) {
-	if m.changesCPU(s, to) {
-		m.note(s.Owner, "warning", "%s on %s: %s", s.name, m.nodeName(to), cluster.CPUWarning(m.Health(s.Owner).CPU, m.Health(to).CPU))
-	}
 }

@@ -24,6 +24,10 @@ func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 			text := m.nodeName(id) + " has lost a path to " + cluster.Abbreviate(n.Health.Degraded) + "; I/O continues on the other paths"
 			report.Defects = append(report.Defects, cluster.Defect{Node: m.nodeName(id), Kind: cluster.DefectStoragePath, Text: text})
 		}
+		if i := slices.IndexFunc(m.order, func(s *service) bool { return s.Owner == id && m.restartsToMove(s) }); i >= 0 {
+			text := m.order[i].name + " cannot migrate: " + m.cpuRefusal(m.order[i], m.migrationTarget(m.order[i])).String()
+			report.Defects = append(report.Defects, cluster.Defect{Node: m.nodeName(id), Kind: cluster.DefectMigration, Text: text})
+		}
 	}
 	t, err := m.settled()
 	if err != nil {

@@ -254,10 +254,14 @@ func (m *Manager) retryTurn(t *turn, r RebootRequest) {
 
 // rebootNotices names the services of a node that its reboot interrupts, apart from VMs that cannot migrate now.
 func (m *Manager) rebootNotices(id cluster.NodeID) (lines []string) {
-	var relocated, stopped []string
+	var relocated, stopped, exposed []string
 	for _, s := range m.order {
 		switch {
-		case s.Owner != id || s.migratory():
+		case s.Owner != id:
+		case s.migratory() && !m.restartsToMove(s):
+			if m.protocol >= featureCPUFeatures && m.seesHostCPU(s) {
+				exposed = append(exposed, s.name)
+			}
 		case m.confinedTo(s, id):
 			stopped = append(stopped, s.name)
 		default:
@@ -266,6 +270,9 @@ func (m *Manager) rebootNotices(id cluster.NodeID) (lines []string) {
 	}
 	if len(relocated) > 0 {
 		lines = append(lines, m.nodeName(id)+": these services must relocate, which restarts them: "+strings.Join(relocated, ", "))
+	}
+	if len(exposed) > 0 {
+		lines = append(lines, m.nodeName(id)+": these VMs use host-passthrough, and restart if a node returns without one of their CPU features: "+strings.Join(exposed, ", "))
 	}
 	if len(stopped) > 0 {
 		lines = append(lines, m.nodeName(id)+": these services can run nowhere else, and stop during the reboot: "+strings.Join(stopped, ", "))

@@ -82,6 +82,8 @@ type observed struct {
 	Agent cluster.AgentState `json:",omitempty"`
 	// ProgramExcusedUntil is how long the status_program of the started VM may fail after a reset or a resume.
 	ProgramExcusedUntil Time `json:",omitempty"`
+	// SpareFeatures lists the CPU features that the started guest has gained by migrations, and may therefore lose again.
+	SpareFeatures []string `json:",omitempty" since:"19"`
 	// DiskMove is the latest disk move. It is replaced, and never modified.
 	DiskMove *cluster.DiskMove `json:",omitempty"`
 	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,

@@ -32,7 +32,7 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	}
 	m.markActive(s)
 	if to != s.State {
-		s.Impairment, s.Agent, s.ProgramExcusedUntil = impairment{}, "", 0
+		s.Impairment, s.Agent, s.ProgramExcusedUntil, s.SpareFeatures = impairment{}, "", 0, nil
 		s.endBusy()
 	}
 	if to == cluster.Disabled {

@@ -206,6 +206,9 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 			m.hooks, m.cpu = report.Hooks, report.CPU
 			m.assignNeeds()
 		}
+		if report.Features != nil {
+			m.features = report.Features
+		}
 		if err == nil && number > m.wiring.check {
 			m.wiring.take(number, report)
 		}

@@ -185,8 +185,7 @@ func (m *Monitor) neverChecked(vms []conf.Service, report readiness.Report, err 
 func (m *Monitor) reply(report readiness.Report, asked func(service string) bool) readiness.Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	reply := readiness.Report{HostUUID: report.HostUUID, Hooks: report.Hooks, Problems: map[string]readiness.Problems{},
-		CPU: report.CPU, Passthrough: report.Passthrough, Guests: report.Guests}
+	reply := readiness.Report{HostUUID: report.HostUUID, Hooks: report.Hooks, Problems: map[string]readiness.Problems{}, Guests: report.Guests}
 	for service := range m.vms {
 		if !asked(service) {
 			continue

@@ -65,6 +65,7 @@ type Monitor struct {
 	needs    map[cluster.Need]*need
 	hooks    bool
 	cpu      string          // the host's CPU model
+	features []string        // its features, from the latest check that had them
 	checks   uint64          // number of checks begun so far
 	checkAll bool            // all VMs are due for a check
 	due      map[string]bool // names of the services that are due for a check

@@ -207,6 +207,19 @@ func (i inventory) Capabilities(ctx context.Context, p readiness.Platform) (stri
 	return text, err
 }
 
+// CPUFeatures has libvirt expand the host's model. /proc/cpuinfo also has flags that no guest sees, and that differ
+// between equal hosts.
+func (i inventory) CPUFeatures(ctx context.Context, domainType string) ([]string, error) {
+	return inquire(ctx, i, func(l *link) ([]string, error) {
+		text, err := l.GetDomainCapabilities("", "", "", domainType, 0)
+		if err != nil {
+			return nil, err
+		}
+		text, err = l.BaselineHypervisorCPU("", "", "", domainType, []string{domxml.HostModel(text)}, libvirt.CONNECT_BASELINE_CPU_EXPAND_FEATURES|libvirt.CONNECT_BASELINE_CPU_MIGRATABLE)
+		return domxml.RequiredFeatures(text), err
+	})
+}
+
 // CompareCPU has libvirt prepare the command line of an empty VM with the CPU, which runs the checks of a start.
 // virConnectCompareHypervisorCPU is stricter than a start: it refuses host features that QEMU does not report.
 func (i inventory) CompareCPU(ctx context.Context, p readiness.Platform, cpu string) error {

@@ -44,10 +44,17 @@ func HostCPU(root string) string {
 }
 
 // notePassthrough records whether the VM sees the host's CPU. A later call overrides an earlier one.
-func (c *vmCheck) notePassthrough(d *domxml.Domain) {
+func (c *vmCheck) notePassthrough(ctx context.Context, d *domxml.Domain) {
+	var features []string
+	if d.SeesHostCPU() { // after an error, the CPU models are compared
+		features, _ = cached(c, "CPU features", d.Type, func() ([]string, error) { return c.libvirt.CPUFeatures(ctx, d.Type) })
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.passthrough = d.SeesHostCPU()
+	if features != nil {
+		c.report.Features = features
+	}
 }
 
 // noteGuest records the hardware of a VM that is about to migrate.
@@ -94,10 +101,7 @@ func (c *vmCheck) guestFits(ctx context.Context) {
 
 // GuestWarnings returns the warnings about the hardware of a migration's target. `fit` is the target's report
 // about the source's Guests.
-func GuestWarnings(service string, source, target, fit Report) (warnings []string) {
-	if source.Passthrough[service] && cluster.DifferentCPUs(source.CPU, target.CPU) {
-		warnings = append(warnings, cluster.CPUWarning(source.CPU, target.CPU))
-	}
+func GuestWarnings(service string, fit Report) (warnings []string) {
 	for _, p := range fit.Problems[service] {
 		if p.Need.Kind == needGuest {
 			warnings = append(warnings, p.Text)

@@ -21,6 +21,10 @@ func (l *olderLibvirt) Capabilities(ctx context.Context, p Platform) (string, er
 	return l.fakeLibvirt.Capabilities(ctx, p)
 }
 
+func (*olderLibvirt) CPUFeatures(context.Context, string) ([]string, error) {
+	return []string{"avx", "rtm"}, nil
+}
+
 func (*olderLibvirt) CompareCPU(_ context.Context, _ Platform, cpu string) error {
 	if strings.Contains(cpu, "avx512f") && strings.Contains(cpu, "partial") {
 		return Unmet("lacks avx512f")
@@ -37,7 +41,7 @@ func TestRunningGuest(t *testing.T) {
 		"<cpu check='full'><model>Skylake</model></cpu>":                          "[]",
 		"<cpu check='full'><model>Skylake</model><feature name='avx512f'/></cpu>": "[the running guest's CPU lacks avx512f]",
 		"<os><type machine='new'/></os>":                                          "[the running guest's machine type new does not exist]",
-		"<cpu mode='host-passthrough'/>":                                          "[the guest uses host-passthrough and may crash, because its CPU changes from (Xeon A, model 85) to (CPU part 0xd0c)]",
+		"<cpu mode='host-passthrough'/>":                                          "[]",
 	} {
 		const definition = "<cpu mode='host-model'/>"
 		node, req := fakeNode(here, &olderLibvirt{fakeLibvirt{live: "<domain type='kvm'>" + live + "</domain>"}}, definition, definition)
@@ -48,9 +52,11 @@ func TestRunningGuest(t *testing.T) {
 			t.Fatalf("%s: guests = %+v; want one entry for both VMs", live, source.Guests)
 		}
 		node, req = fakeNode(there, &olderLibvirt{}, definition, definition)
-		target := Check(t.Context(), node, req)
+		if sees := strings.Contains(live, "passthrough"); source.CPU != "Xeon A, model 85" || source.Passthrough["vm:1"] != sees || (len(source.Features) == 2) != sees {
+			t.Errorf("%s: the source has the CPU %q with %q for %v", live, source.CPU, source.Features, source.Passthrough)
+		}
 		req.Guests = source.Guests
-		if got := fmt.Sprint(GuestWarnings("vm:1", source, target, Check(t.Context(), node, req))); got != want {
+		if got := fmt.Sprint(GuestWarnings("vm:1", Check(t.Context(), node, req))); got != want {
 			t.Errorf("%s: warnings = %s; want %s", live, got, want)
 		}
 	}

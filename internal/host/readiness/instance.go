@@ -72,7 +72,7 @@ func (c *vmCheck) running(ctx context.Context) {
 	if document == nil {
 		return // the VM has just stopped
 	}
-	c.notePassthrough(&document.Domain)
+	c.notePassthrough(ctx, &document.Domain)
 	live := *c
 	live.document, live.domain, live.targetsOnly = document, &document.Domain, true
 	live.networks(ctx)

@@ -44,6 +44,8 @@ type Libvirt interface {
 	Capabilities(ctx context.Context, p Platform) (string, error)
 	// CompareCPU succeeds unless libvirt would refuse to start a VM because of its <cpu>.
 	CompareCPU(ctx context.Context, p Platform, cpu string) error
+	// CPUFeatures returns the sorted features of the host's CPU that a type of domain can have.
+	CPUFeatures(ctx context.Context, domainType string) ([]string, error)
 	// Understands succeeds unless libvirt is older than the version `writtenBy`, and would reject the definition.
 	Understands(ctx context.Context, definition string, writtenBy uint32) error
 }

@@ -26,7 +26,7 @@ type capabilities struct {
 // platform checks KVM, the emulator, the machine type, firmware selection and the CPU.
 func (c *vmCheck) platform(ctx context.Context) {
 	d := c.domain
-	c.notePassthrough(d)
+	c.notePassthrough(ctx, d)
 	if d.Type == "kvm" && !c.require(c.stat(ctx, "/dev/kvm"), need("KVM device", "/dev/kvm"), "modprobe kvm_intel || modprobe kvm_amd # or enable virtualization in the firmware") {
 		return
 	}

@@ -95,6 +95,8 @@ type Report struct {
 	Devices map[string][]string `json:",omitempty"`
 	Hooks   bool                `json:",omitempty"` // libvirt has QEMU hook scripts
 	CPU     string              `json:",omitempty"` // see HostCPU
+	// Features is cluster.NodeHealth.Features. It is set only if a checked VM sees the host's CPU.
+	Features []string `json:",omitempty"`
 	// Wired lists the node's links that have an uplink, and Portless those that certainly have none.
 	Wired    []string `json:",omitempty"`
 	Portless []string `json:",omitempty"`

@@ -101,6 +101,8 @@ type NodeHealth struct {
 	Hooks bool `json:",omitempty"`
 	// CPU is the host's CPU model; empty if unknown.
 	CPU string `json:",omitempty"`
+	// Features lists the CPU features that a guest with host-passthrough gets, sorted; empty if unknown.
+	Features []string `json:",omitempty" since:"19"`
 	// Passthrough lists the VMs whose guests see the host's CPU, sorted.
 	Passthrough []string `json:",omitempty"`
 	// Services has an entry for each <service> that the node has checked.
@@ -139,14 +141,9 @@ func IsTree(service string) bool { return strings.HasPrefix(service, "service:")
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
 func DifferentCPUs(a, b string) bool { return a != b && a != "" && b != "" }
 
-// CPUWarning describes the risk of a live migration with host-passthrough between two CPU models.
-func CPUWarning(from, to string) string {
-	return "the guest uses host-passthrough and may crash, because its CPU changes from (" + from + ") to (" + to + ")"
-}
-
 // Equal reports whether two reports are identical.
 func (h NodeHealth) Equal(other NodeHealth) bool {
-	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
+	sameCPU := h.CPU == other.CPU && slices.Equal(h.Features, other.Features) && slices.Equal(h.Passthrough, other.Passthrough)
 	sameDisks := slices.Equal(h.Locked, other.Locked) && slices.Equal(h.Degraded, other.Degraded) && maps.EqualFunc(h.Rivals, other.Rivals, slices.Equal)
 	sameDisks = sameDisks && slices.Equal(h.Replicas, other.Replicas)
 	sameLinks := slices.Equal(h.Wired, other.Wired) && slices.Equal(h.Unwired, other.Unwired) && slices.EqualFunc(h.Portless, other.Portless, Problem.equal)
