@@ -76,6 +76,8 @@ func (m *Manager) returnObstacle(s *service, online cluster.NodeIDs) reason.Reas
 		return m.whyReturnsLater(s, p)
 	case m.yielded(id):
 		return reason.New(whyReturnsAfterPlan, m.nodeName(id))
+	case m.awaitsFeatures(s, id):
+		return reason.New(whyReturnsWhenFit, "it has not reported its CPU features")
 	case !m.mayTry(s, id):
 		return reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem))
 	case m.onProbation(id):

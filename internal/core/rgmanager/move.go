@@ -31,7 +31,7 @@ func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
 // service.moveKind. It is Manager.mayMove, so that a VM can also restart on its new node, but a live migration
 // disregards the problems that are left to libvirt.
 func (m *Manager) mayTry(s *service, to cluster.NodeID) bool {
-	if !s.migratory() && m.diskInUse(s, to) != "" {
+	if m.awaitsFeatures(s, to) || !s.migratory() && m.diskInUse(s, to) != "" {
 		return false
 	}
 	if m.mayMove(s, s.Owner, to) {

@@ -48,6 +48,11 @@ func (m *Manager) lackedCPU(s *service, to cluster.NodeID) string {
 
 func (m *Manager) changesCPU(s *service, to cluster.NodeID) bool { return m.lackedCPU(s, to) != "" }
 
+// awaitsFeatures reports whether a node has yet to report its CPU features. libvirt is slow to find them after new microcode.
+func (m *Manager) awaitsFeatures(s *service, id cluster.NodeID) bool {
+	return len(m.Health(id).Features) == 0 && slices.Contains(m.Health(id).Passthrough, s.name) && len(m.Health(s.Owner).Features) > 0
+}
+
 // cpuRefusal returns why a VM may not migrate to a node, or the zero Reason.
 func (m *Manager) cpuRefusal(s *service, to cluster.NodeID) reason.Reason {
 	if m.protocol < featureCPUFeatures || !m.changesCPU(s, to) {
