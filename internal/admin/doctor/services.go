@@ -93,8 +93,7 @@ func watchdogDriver(h *host, armed watchdog.Armed, out *notes) {
 // powerKey matches logind's setting for the power button (logind.conf(5)).
 var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
 
-// fenceMethods checks that the node has a fence method that works after it has lost power. With two_node, it
-// recommends a witness, which also keeps an outdated node from starting VMs.
+// fenceMethods checks that the node has a fence method that works after it has lost power.
 func fenceMethods(_ context.Context, h *host, out *notes) error {
 	const waits = "every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual"
 	switch onlyBMC := h.Conf.FencedOnlyByBMC(*h.Node); {
@@ -102,9 +101,6 @@ func fenceMethods(_ context.Context, h *host, out *notes) error {
 		out.advise("ccs --setwitness # without shared storage, add a PDU as a second <method>", waits)
 	case onlyBMC:
 		out.advise("editor "+h.File+" # add a second <method>, such as a PDU, or fence_watchdog, which needs no device", waits)
-	case h.Conf.TwoNode && h.Conf.StaleState == "":
-		out.advise("ccs --setwitness # without shared storage: ccs --change cman stale_state=wait",
-			"with two_node, a node that starts alone continues without the changes that it has missed, and can start a VM on outdated disks")
 	}
 	return nil
 }

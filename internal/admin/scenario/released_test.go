@@ -31,6 +31,8 @@ var changedDecisions = []struct{ release, change, files string }{
 		0.3.0/libvirt_does_not_answer 0.5.0/libvirt_does_not_answer`},
 	{"0.9.0", "a service without an exclusive disk is retried", "0.8.0/service_guarded 0.8.0/service_retry"},
 	{"0.12.0", "a guest with host-passthrough does not migrate to another CPU", "0.5.0/same_cpu"},
+	{"0.12.0", "with two_node, a node that starts alone waits for its peer", `0.1.0/boot_after_fence 0.1.0/boot_alone
+		0.1.0/boot_together 0.3.0/boot_after_fence 0.5.0/peer_joins_before_a_start`},
 }
 
 // The files in testdata/RELEASE stand for users' scenarios, and must never be edited. Each is stored under the first

@@ -15,7 +15,7 @@ func TestMembershipIsInquorateWhileAwaitingNewerState(t *testing.T) {
 		c := daemontest.New(t, 1)
 		defer c.Close()
 		c.Adjust = func(_ cluster.NodeID, o *daemon.Options) { o.Quorum = &ballot{expected: 1, total: 1} }
-		c.Write(`<cluster name="c" config_version="1"><cman two_node="1" stale_state="wait"/><clusternodes>
+		c.Write(`<cluster name="c" config_version="1"><cman two_node="1"/><clusternodes>
 			<clusternode name="node1" nodeid="1"/><clusternode name="node2" nodeid="2"/></clusternodes></cluster>`, 1, 2)
 		for _, id := range []cluster.NodeID{1, 2} {
 			c.Start(id)

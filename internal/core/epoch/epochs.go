@@ -34,8 +34,8 @@ func (e Epochs) EpochStamp() cluster.EpochStamp {
 	return cluster.EpochStamp{Epoch: e.Latest(), Missed: e.Missed}
 }
 
-// Numbered reports whether the quorums of a cluster get epochs. With two_node they do not by
-// default, because both nodes can have quorum at the same time.
+// Numbered reports whether the quorums of a cluster get epochs. With two_node and stale_state="warn" they do not,
+// because both nodes can have quorum at the same time.
 func Numbered(c *conf.Config) bool { return !c.TwoNode || c.WaitsIfStale() }
 
 // Tracker is the replicated state of this package. The order of its fields is part of the protocol.

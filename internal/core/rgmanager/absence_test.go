@@ -46,7 +46,7 @@ func TestStoredDeparture(t *testing.T) {
 	ring := cluster.RingID{Node: 1, Seq: 8}
 	left := NodeStates{Ring: ring, Nodes: map[cluster.NodeID]Presence{2: PresenceLeft}}
 	for _, rebooted := range []bool{false, true} {
-		m, _ := twoMembers(t, "", `<cman two_node="1" expected_votes="1"/>`)
+		m, _ := twoMembers(t, "", `<cman two_node="1" expected_votes="1" stale_state="warn"/>`)
 		m.Step(View{Ring: ring, Online: cluster.NodeIDs{1}, Members: []Member{{Node: 1}}, Quorate: true,
 			LastKnown: map[cluster.NodeID]LastKnown{1: {NodeStates: left, Rebooted: rebooted}}})
 		if m.MustBeFenced(2) != rebooted {

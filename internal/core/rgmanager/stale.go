@@ -71,6 +71,21 @@ func (m *Manager) OthersMayRunAlone() bool {
 	return m.conf.WaitsIfStale()
 }
 
+// followStaleDefault keeps the default of release 0.11 while a member runs that release.
+func (m *Manager) followStaleDefault() {
+	if warns := m.protocol < featurePairWaits && m.conf.TwoNode; warns != m.conf.WarnsByDefault {
+		c := *m.conf
+		c.WarnsByDefault = warns
+		m.conf = &c
+	}
+}
+
+// upgradesInPlace reports whether a cmand of release 0.11, which has kept no roster, had quorum in this membership.
+func (m *Manager) upgradesInPlace() bool {
+	newDefault := m.conf.TwoNode && m.conf.StaleState == "" && m.conf.WaitsIfStale()
+	return newDefault && len(m.Roster.Entries) == 0 && m.anyLastKnown(func(r LastKnown) bool { return r.describes(m.Ring) })
+}
+
 // formsUnproven reports whether a quorum may form without proof that it has missed no change.
 func (m *Manager) formsUnproven() bool { return m.conf.DisjointQuorums() && !m.conf.WaitsIfStale() }
 
@@ -105,6 +120,9 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 // mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum. `latest`
 // is the highest epoch that a member has stored. `forming` is false for a quorum that continues without a blank node.
 func (m *Manager) mayBeStale(latest uint64, forming bool) bool {
+	if m.upgradesInPlace() {
+		return false
+	}
 	v := m.epochView()
 	v.AlwaysReadsStamp = forming
 	if v.AlwaysReadsStamp {

@@ -50,7 +50,8 @@ func TestTallyWithDevice(t *testing.T) {
 	}{
 		{3, ``, Tally{1, 0, 2}, false},
 		{3, `<cman expected_votes="1"/>`, Tally{1, 0, 2}, false},
-		{2, `<cman two_node="1"/>`, Tally{1, 0, 1}, false},
+		{2, `<cman two_node="1"/>`, Tally{1, 0, 1}, true},
+		{2, `<cman two_node="1" stale_state="warn"/>`, Tally{1, 0, 1}, false},
 		{2, `<cman two_node="1" stale_state="wait"/>`, Tally{1, 0, 1}, true},
 		{2, `<quorumd label="q"/>`, Tally{1, 1, 2}, true},
 		{4, `<arbiter host="a"/>`, Tally{1, 1, 3}, true},

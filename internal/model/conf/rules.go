@@ -16,7 +16,7 @@ var clusterRules = []Rule{
 				"If it is so low that two partitions could both be quorate, cmand waits for a majority or for cman_tool expected.", RHCS},
 			{"quorum_dev_poll", Number, "ms", "", "How long a node keeps the quorum disk's votes after its last heartbeat; at least the token. The default outlasts a path failover of 30 s. A value that you set also lengthens the safety timeouts.", RHCS},
 			{"stale_state", "wait|warn", "", "", "What nodes do that gain quorum while absent nodes may have a newer cluster.conf, service settings or VM records. " +
-				"With wait, they start nothing until those nodes join or you run cman_tool expected -e 1. With warn, they log a warning and continue. The default is wait with a quorum device, and warn with two_node.", Extension},
+				"With wait, they start nothing until those nodes join or you run cman_tool expected -e 1. With warn, they log a warning and continue. The default is wait. It applies with two_node or a quorum device.", Extension},
 			{"cluster_id", Number, "", "", "Numeric ID that distinguishes the cluster on the network. By default it is derived from the name.", RHCS},
 			{"hash_cluster_id", YesNo, "", "yes", "Derive the ID from the name as RHEL 6 did; with no, as RHEL 5 did. Only yes and on enable this.", RHCS},
 			{"port", Number, "UDP port", "5405", "Port that corosync uses on the first link.", RHCS},

@@ -12,8 +12,9 @@ import (
 )
 
 // formAbsenceRig starts a cluster with power fencing, and a VM on each of the first two hosts.
-func formAbsenceRig(t *testing.T, hosts int) *rig {
-	r := newRig(t, hosts)
+func formAbsenceRig(t *testing.T, hosts int) *rig { return newRig(t, hosts).formWithBMCs(t) }
+
+func (r *rig) formWithBMCs(t *testing.T) *rig {
 	r.devices = func(h *Host) string { return ipmi("bmc-"+h.Name, h.PowerAddress(), `action="off"`) }
 	r.node = func(h *Host) string {
 		return fmt.Sprintf(`<fence><method name="power"><device name="bmc-%s"/></method></fence>`, h.Name)
@@ -46,7 +47,9 @@ func awaitText(t *testing.T, h *Host, want string, argv ...string) {
 // and fences it once it has really died.
 func TestDeafReturn(t *testing.T) {
 	prereq.Long(t)
-	r := formAbsenceRig(t, 2)
+	r := newRig(t, 2)
+	r.cman = ` stale_state="warn"` // otherwise the node forms no quorum, and fences nothing
+	r.formWithBMCs(t)
 	r.endUnit(t, r.host2) // a graceful stop, because this cmand has no systemd
 	awaitService(t, time.Minute, "vm:vm2", "started "+r.host1.ClusterName(), r.host1)
 	before, began := r.qemuPIDs(r.host1), time.Now()

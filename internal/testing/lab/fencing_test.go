@@ -15,6 +15,7 @@ import (
 type rig struct {
 	*story
 	homes   []*Host              // of the machines
+	cman    string               // further attributes of a pair's <cman>
 	daemon  string               // attributes of <fence_daemon>
 	timeout int                  // inquorate_timeout; 0: 20
 	token   time.Duration        // 0: 2 s
@@ -32,7 +33,7 @@ func (r *rig) text(version int) string {
 	}
 	cman := ""
 	if len(r.Hosts) == 2 {
-		cman = "  <cman expected_votes=\"1\" two_node=\"1\"/>\n"
+		cman = "  <cman expected_votes=\"1\" two_node=\"1\"" + r.cman + "/>\n"
 	}
 	return fmt.Sprintf(`<?xml version="1.0"?>
 <cluster name="fencing" config_version="%d">

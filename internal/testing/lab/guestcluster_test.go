@@ -16,7 +16,7 @@ listeners { multicast { interface = "eth0"; address = "225.0.1.%d"; key_file = "
 backends { libvirt { uri = "qemu:///system"; } }
 `
 	guestClusterConf = `<cluster name="guests" config_version="1">
-<cman two_node="1" expected_votes="1"/><fence_daemon clean_start="1"/>
+<cman two_node="1" expected_votes="1" stale_state="warn"/><fence_daemon clean_start="1"/>
 <clusternodes>
   <clusternode name="host3-cluster.example.com" nodeid="1"/>
   <clusternode name="192.168.20.99" nodeid="2"><fence>

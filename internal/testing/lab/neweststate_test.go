@@ -117,14 +117,20 @@ func TestDiskMatrixRepairedNodeTwoNode(t *testing.T) {
 	repairedNode(t, "two_node")
 }
 
+func TestDiskMatrixRepairedNodeWarns(t *testing.T) {
+	prereq.Long(t)
+	repairedNode(t, "warn")
+}
+
 // repairedNode has each node run the cluster without the other. The later work stays, and the history names the rest.
 func repairedNode(t *testing.T, quorum string) {
 	c := newDiskCluster(t, 2)
 	first, second := c.host1, c.host2
 	shell(t, first, "cd "+SharedDir+`; truncate -s 1M base; sed -i "s,</domain>,<devices><disk type='file'><source file='$PWD/base'/><target dev='vda'/></disk></devices>&," vm1.xml`)
 	text := c.conf(`tko="40"`, "")
-	if quorum == "two_node" {
-		text = regexp.MustCompile(`<quorumd .*</quorumd>`).ReplaceAllString(text, `<cman two_node="1" expected_votes="1"/>`)
+	pairs := map[string]string{"two_node": twoNode, "warn": `<cman two_node="1" expected_votes="1" stale_state="warn"/>`}
+	if cman := pairs[quorum]; cman != "" {
+		text = regexp.MustCompile(`<quorumd .*</quorumd>`).ReplaceAllString(text, cman)
 	}
 	for _, h := range c.Hosts {
 		must(t, h.WriteFile(confFile, text, 0o640))
@@ -138,8 +144,9 @@ func repairedNode(t *testing.T, quorum string) {
 	stopCmand(t, second)
 
 	must(t, first.Start(t.Context(), "cmand"))
-	if quorum == "disk" {
-		awaitMatch(t, first, "ran the cluster more recently", "clustat", "--history")
+	evidence := map[string]string{"disk": "ran the cluster more recently", "two_node": "may have run the cluster more recently"}
+	if why := evidence[quorum]; why != "" {
+		awaitMatch(t, first, why+".*run 'cman_tool expected -e 1'", "clustat", "--history")
 		run(t, first, "cman_tool", "expected", "-e", "1")
 	}
 	awaitService(t, 2*time.Minute, "vm:vm1", "started "+first.ClusterName(), first)

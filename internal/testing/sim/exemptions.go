@@ -86,7 +86,7 @@ var exemptions = []exemption{
 	// Disturbances, which whole.go ends.
 	{
 		name: "two-node-split", from: afterSplit,
-		reason:  "With two_node, each half of a partition has quorum and its own state. Without stale_state=wait, so has a node that hangs.",
+		reason:  "With two_node, each half of a partition has quorum and its own state. With stale_state=warn, so has a node that hangs.",
 		ends:    whenWhole,
 		applies: until(twoNodeSplit),
 	}, {
@@ -206,7 +206,8 @@ var exemptions = []exemption{
 		ends:   atRunEnd,
 		applies: func(s *Sim, _ subject) bool {
 			last := s.listed()[0]
-			cannotTell := s.set.twoNode && s.set.file != "" && s.conf().WaitsIfStale() && last.proc != nil && last.proc.core.Manager().Stale.Waits()
+			realPair := s.set.twoNode && (s.set.file != "" || s.set.implied)
+			cannotTell := realPair && s.conf().WaitsIfStale() && last.proc != nil && last.proc.core.Manager().Stale.Waits()
 			return s.anyGone() && (cannotTell || s.set.hasWitness() && !s.witnessAccepts(last))
 		},
 	}, {

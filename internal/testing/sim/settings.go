@@ -17,7 +17,8 @@ type settings struct {
 	version  int
 	nodes    cluster.NodeIDs
 	twoNode  bool
-	waits    bool     // with two_node: stale_state="wait"
+	waits    bool     // with two_node: stale_state is wait, and not warn
+	implied  bool     // with waits: the file has no stale_state, so that release 0.11 warns
 	device   string   // one of quorumDevices and witnessDevices; empty: none
 	weighted bool     // node 1 has two votes
 	expected int      // <cman expected_votes>; 0: not given
@@ -134,10 +135,12 @@ func (set settings) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<cluster name="sim" config_version="%d">`+"\n", set.version)
 	switch {
+	case set.implied:
+		b.WriteString(`<cman two_node="1" expected_votes="1"/>` + "\n")
 	case set.twoNode && set.waits:
 		b.WriteString(`<cman two_node="1" expected_votes="1" stale_state="wait"/>` + "\n")
 	case set.twoNode:
-		b.WriteString(`<cman two_node="1" expected_votes="1"/>` + "\n")
+		b.WriteString(`<cman two_node="1" expected_votes="1" stale_state="warn"/>` + "\n")
 	case set.expected > 0:
 		fmt.Fprintf(&b, `<cman expected_votes="%d"/>`+"\n", set.expected)
 	}
@@ -200,6 +203,7 @@ func readSettings(text string) (settings, error) {
 	}
 	c, _ := doc.Config()
 	set := settings{version: c.Version, twoNode: c.TwoNode, waits: c.TwoNode && c.WaitsIfStale(), delay: int(c.FenceDaemon.PostFailDelay.Seconds()), quick: c.Totem.Token == time.Second, conf: c}
+	set.implied = c.TwoNode && c.StaleState == ""
 	for _, svc := range c.Services {
 		if svc.Type == "service" {
 			set.agents += svc.Name
