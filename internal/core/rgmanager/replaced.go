@@ -61,8 +61,9 @@ func (m *Manager) devicesReplaced(ev DevicesReplaced) {
 		case !s.isTree():
 			m.dropProblems(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: d.Path})
 		case s.Trials.Devices[d.Path] == d.Old:
-			s.Trials.Devices = maps.Clone(s.Trials.Devices)
-			s.Trials.Devices[d.Path] = d.New
+			devices := maps.Clone(s.Trials.Devices)
+			devices[d.Path] = d.New
+			m.setDevices(s, devices)
 			s.Trials.Sizes = nil
 		default:
 			continue // another request has been faster

@@ -32,7 +32,25 @@ func (m *Manager) learnDevices(s *service, owner cluster.NodeID) {
 	if len(known) == 0 {
 		known = nil // as after decoding
 	}
-	s.Trials.Devices = known
+	m.setDevices(s, known)
+}
+
+func (m *Manager) setDevices(s *service, devices map[string]string) {
+	if m.protocol >= featureStoredDevices && !maps.Equal(devices, s.Trials.Devices) {
+		m.intentChanged()
+	}
+	s.Trials.Devices = devices
+}
+
+// storedDevices returns Intent.Devices.
+func (m *Manager) storedDevices() map[string]map[string]string {
+	all := map[string]map[string]string{}
+	for _, s := range m.order {
+		if m.protocol >= featureStoredDevices && s.Trials.Devices != nil {
+			all[s.name] = s.Trials.Devices
+		}
+	}
+	return all
 }
 
 // otherDevice returns why a node would mount another device than the one with the service's data, or "".
@@ -68,11 +86,11 @@ func (m *Manager) reportedUses(service string, id cluster.NodeID) (uses []cluste
 	return uses
 }
 
-// mountObstacle returns why a running <service> could not continue on a node because of a mount, or "". A read-only
+// mountObstacle returns why a running service could not continue on a node because of a mount, or "". A read-only
 // mount matters only on that node, whose kernel refuses to mount the file system for writing beside it. It is no
 // Manager.startObstacle, because its end must not start the service under the administrator who has unmounted it.
 func (m *Manager) mountObstacle(s *service, to cluster.NodeID) string {
-	if !s.isTree() {
+	if !s.isTree() && m.protocol < featureMountedVMDisk {
 		return ""
 	}
 	for _, id := range m.ready() {
@@ -96,7 +114,7 @@ func (m *Manager) noteDeviceUses(j *job, id cluster.NodeID, uses []cluster.Devic
 	j.DeviceUsers[id] = uses
 }
 
-// deviceInUse returns why the search forbids a <service> to mount its file systems on the job's node. The result is
+// deviceInUse returns why the search forbids a service to use its disks on the job's node. The result is
 // zero if it may.
 func (m *Manager) deviceInUse(s *service) reason.Reason {
 	j := s.Job

@@ -238,3 +238,38 @@ func TestForceUnmountSparesGuests(t *testing.T) {
 		wantOutput(t, p.host1, "virsh domstate other", "running")
 	})
 }
+
+// TestServiceDeviceAfterAPowerFailure restarts both hosts while the name of the service's device means another LUN on
+// host2.
+func TestServiceDeviceAfterAPowerFailure(t *testing.T) {
+	prereq.Long(t)
+	p := newServicePair(t, "", "")
+	shell(t, p.host2, "mkfs.ext4 -qF "+lunPath("db"))
+	shell(t, p.host1, "clusvcadm --dry-run -r app && clusvcadm -d app")
+	for _, h := range p.Hosts {
+		must(t, h.PowerOff())
+	}
+	for h, lun := range map[*Host]string{p.host1: "spare", p.host2: "db"} {
+		must(t, h.PowerOn(t.Context()))
+		assignName(t, h, lun)
+	}
+	p.bringUp(t, p.Hosts...)
+	p.awaitWhole(t)
+	p.step(t, "the other LUN is refused", func(t *testing.T) {
+		shell(t, p.host2, "clusvcadm -e app -m "+p.host2.ClusterName())
+		shell(t, p.host2, "! grep ' /srv/app ' /proc/self/mountinfo")
+		p.awaitApp(t, p.host1)
+		wantFailure(t, p.host1, typed("clusvcadm -r app"), "mpathc is another device")
+		shell(t, p.host2, "mount "+friendlyName+" /mnt && [ ! -e /mnt/starts ] && umount /mnt")
+	})
+	p.step(t, "an enable accepts a new LUN on all nodes", func(t *testing.T) {
+		shell(t, p.host1, "clusvcadm -d app")
+		newScratchLUN(t, p.toolPair, "clone", p.luns["spare"])
+		for _, h := range p.Hosts {
+			assignName(t, h, "clone")
+		}
+		shell(t, p.host1, "clusvcadm -e app && clusvcadm -r app")
+		p.awaitApp(t, p.host2)
+		wantOutput(t, p.host2, "clustat --history app; clusvcadm -d app", "replace-disk")
+	})
+}
