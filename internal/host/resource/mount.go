@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/blockdev"
+	"fangnetz/internal/sys/wait"
 )
 
 // diskTypes are the file system types that the fs agent accepts. checkedTypes are those on which it runs
@@ -285,7 +287,11 @@ func (t *task) attach(v volume) error {
 	if err := t.checkIdentity(number); err != nil {
 		return err
 	}
-	err := t.prepare(v, number)
+	// fsck and the file system read the device through the page cache.
+	_, err := wait.Call(t.ctx, func(context.Context) (struct{}, error) { return struct{}{}, blockdev.FlushCache(devicePath(v.device)) })
+	if err == nil {
+		err = t.prepare(v, number)
+	}
 	if err == nil {
 		err = t.mountVolume(v)
 	}
