@@ -26,21 +26,7 @@ func outages(_ context.Context, h *host, out *notes) error {
 		out.advise("man cluster.conf # altname, dlm", "DLM cannot merge after a network outage, so only one node keeps its guests and the others are fenced; "+
 			"bond the cluster link across two switches; %s with a second cluster link", sctpFallback)
 	}
-	errorPolicies(h, out)
 	return nil
-}
-
-// errorPolicies reports the disks whose guests would see I/O errors. Every transport can give up before outage_timeout
-// has passed, and multipath's own table of arrays overrules its defaults.
-func errorPolicies(h *host, out *notes) {
-	for _, m := range h.vms() {
-		for _, d := range m.domain.Disks {
-			if d.Writable() && d.Driver.ErrorPolicy != "stop" {
-				out.advise("virsh edit "+cluster.ShellWord(m.Name)+" # add error_policy='stop' to the <driver> of each disk; it applies at the next start",
-					"disk %s of %s lacks error_policy='stop', so the guest gets I/O errors if the storage gives up during an outage", d.Target.Dev, m.FullName())
-			}
-		}
-	}
 }
 
 var leaseTime = regexp.MustCompile(`lease_time=(\d+)`)

@@ -17,6 +17,7 @@ import (
 	"fangnetz/internal/host/hypervisor"
 	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/atomicfile"
 )
@@ -94,17 +95,30 @@ func admitStart(ctx context.Context, p paths, name, definition string, incoming 
 	if start == nil {
 		return nil
 	}
+	h := hypervisor.Open(hypervisor.Options{StateDir: p.stateDir, Processes: hypervisor.NewProcesses(p.runDir)})
+	domain, _ := domxml.Parse(definition)                                                                           // a domain that cannot be read has no disks
+	stored, _ := vmrecord.Read(vmrecord.InStateDir(p.stateDir, atomicfile.Disk{}), start.Service, vmrecord.Current) // a missing record proves nothing
 	hasOwnQEMU := incoming && os.Getenv(startguard.StepVariable) != "prepare"
 	if start.Service == "vm:"+name && !hasOwnQEMU {
-		returned, err := hypervisor.Open(hypervisor.Options{Processes: hypervisor.NewProcesses(p.runDir)}).BeginManualStart(ctx, name)
+		returned, err := h.BeginManualStart(ctx, name)
 		if err != nil {
 			return fmt.Errorf("the cluster refuses this start: %w", err)
 		}
 		defer func() { returned(refusal != nil) }()
 	}
-	if guard.TakeOverride(name) {
-		return nil
+	if !guard.TakeOverride(name) {
+		if err := h.CheckChains(ctx, domain, stored.Chains); err != nil && start.Service == "vm:"+name {
+			start.Objection = cmp.Or(start.Objection, err.Error())
+		}
+		if err := askCluster(ctx, p, name, start, incoming); err != nil {
+			return err
+		}
 	}
+	return h.PrepareDisks(ctx, domain, stored.Record)
+}
+
+// askCluster returns an error unless cmand allows a start.
+func askCluster(ctx context.Context, p paths, name string, start *startguard.Start, incoming bool) error {
 	ctx, cancel := context.WithTimeout(ctx, guardTime)
 	defer cancel()
 	a, err := wire.New(p.socket).ManualStart(ctx, wire.ManualStart{Service: start.Service, Objection: start.Objection, Rivals: start.Rivals, Borrows: start.Borrows, Incoming: incoming})

@@ -36,6 +36,11 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 			stored, _ := storedRecord(p, svc) // Definition reports the error
 			return stored.Storage
 		},
+		Chains: func(svc conf.Service) vmrecord.Chains {
+			stored, _ := storedRecord(p, svc)
+			return stored.Chains
+		},
+		Managed: sync.OnceValue(startGuard(p).Managed),
 		LastLibvirt: func(svc conf.Service) uint32 {
 			stored, _ := storedRecord(p, svc)
 			return stored.Libvirt

@@ -150,7 +150,7 @@ func storedRecord(p paths, svc conf.Service) (vmrecord.Copy, error) {
 func nextStart(p paths, svc conf.Service) (text string, differences []string, err error) {
 	file, fileErr := hypervisor.FileDefinition(svc)
 	stored, err := storedRecord(p, svc)
-	if text, err = cmp.Or(file.Text, stored.Definition), cmp.Or(fileErr, err); err != nil || len(stored.Disks) == 0 {
+	if text, err = cmp.Or(file.Text, stored.Definition), cmp.Or(fileErr, err); err != nil || len(stored.Disks)+len(stored.Drives) == 0 {
 		return text, nil, err
 	}
 	domain, err := domxml.Open(text)

@@ -376,6 +376,9 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 					seen.Saved = x.savedMemory(ctx, *svc, q.Added)
 				}
 			}
+			if !m.Running && x.guard != nil {
+				seen.DeviceUses = x.guard.hostUses(ctx, c, q.Service)
+			}
 			if len(unmanaged) > 0 {
 				seen.DiskUser = x.guard.use.UserAmong(ctx, c, svc, unmanaged)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"reflect"
 	"strings"
 	"time"
 
@@ -44,11 +45,12 @@ func newDiskTracker(o Options, self cluster.NodeID, records *vmrecord.Store) *di
 	}
 }
 
-// keepGuard installs or removes the hook as cluster.conf says, reports common disks, and passes overrides on to the history.
+// keepGuard installs or removes the hook as cluster.conf says, reports common and mounted disks, and passes overrides on to the history.
 func (g *startGuard) keepGuard(ctx context.Context) {
 	var failure string
 	var read time.Time
 	var vms []diskuse.VM
+	var mounted diskuse.Mounts
 	for due := true; ctx.Err() == nil; {
 		c, err := g.ActiveConfig(ctx)
 		if err != nil {
@@ -59,10 +61,14 @@ func (g *startGuard) keepGuard(ctx context.Context) {
 			vms = g.use.All(ctx, c, func(string) bool { return reread })
 			g.health.SetRivals(ctx, diskuse.AllRivals(vms))
 		}
-		switch {
-		case !c.StartGuard:
-			err = g.hook.Remove()
-		case due || reread || failure != "" || !g.hook.Installed():
+		if now := hostMounts(); due || !reflect.DeepEqual(now, mounted) {
+			mounted = now
+			g.health.SetMounts(ctx, mounted.Facts(vms))
+		}
+		switch outdated := due || reread || failure != ""; {
+		case !c.StartGuard && outdated:
+			err = errors.Join(g.hook.Remove(), g.hook.WriteIndex(vms))
+		case c.StartGuard && (outdated || !g.hook.Installed()):
 			err = g.hook.Install(vms, func() error { _, err := g.libvirt.List(ctx); return err })
 		}
 		if reread {
@@ -105,6 +111,9 @@ func (g *startGuard) recordOverrides(ctx context.Context) {
 
 // ManualStart implements wire.ToolBackend. libvirt waits for the answer, so this must not call libvirt.
 func (g *startGuard) ManualStart(ctx context.Context, r wire.ManualStart) (wire.Answer, error) {
+	if r.Objection == "" && !r.Incoming {
+		r.Objection = g.usedByMember(ctx, r.Service)
+	}
 	reply, err := g.request(ctx, func(id string) rgmanager.Event {
 		return rgmanager.ManualStart{ID: id, From: g.self, Service: r.Service, Objection: r.Objection, Rivals: r.Rivals, Incoming: r.Incoming,
 			Borrows: r.Borrows && !g.mixedReleases()}

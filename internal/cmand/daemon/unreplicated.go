@@ -35,6 +35,7 @@ type unreplicated struct {
 	MoveDisk     *moveQuestion        `json:",omitempty"`          // asks the owner to begin a disk move
 	DiskTarget   *targetQuestion      `json:",omitempty"`          // asks what is at the target of a disk move
 	Replacement  *replacementQuestion `json:",omitempty"`          // asks whether the devices of a service have been replaced
+	HostUses     *vmQuestion          `json:",omitempty"`          // asks how the host itself uses the disks of a VM
 	Mirror       *mirrorQuestion      `json:",omitempty"`          // asks to change a DRBD replica
 	Answer       *answer              `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep      *keyStep             `json:",omitempty"`
@@ -72,6 +73,7 @@ type answer struct {
 	Running   bool                    `json:",omitempty"` // answers unreplicated.Persist
 	Move      *wire.DiskMoveAnswer    `json:",omitempty"` // answers unreplicated.MoveDisk
 	Devices   []rgmanager.Replacement `json:",omitempty"` // answers unreplicated.Replacement
+	Uses      []cluster.DeviceUse     `json:",omitempty"` // answers unreplicated.HostUses
 	Mirror    *mirror.Reply           `json:",omitempty"` // answers unreplicated.Mirror
 	Sizes     map[string]seenSize     `json:",omitempty"` // answers unreplicated.Replacement
 	HasData   bool                    `json:",omitempty"` // qualifies Problem: nothing uses the target of a disk move, but it has data
@@ -156,6 +158,9 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	}
 	if q := what.Replacement; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerReplacement(ctx, *q) })
+	}
+	if q := what.HostUses; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerHostUses(ctx, *q) })
 	}
 	if q := what.Mirror; q != nil && q.On == d.self && d.o.Mirrors != nil {
 		d.wg.Go(func() { d.answerMirror(ctx, *q) })

@@ -59,15 +59,30 @@ func (t *Tracker) All(ctx context.Context, c *conf.Config, reread func(service s
 		if svc.VM == nil {
 			continue
 		}
-		name := svc.FullName()
-		cached, _ := t.entries.Load(name)
-		if e, _ := cached.(entry); e.conf == c && e.hash == t.Records.Hash(name) && !reread(name) {
-			all = append(all, e.VM)
+		if vm, current := t.cached(c, svc.FullName()); current && !reread(svc.FullName()) {
+			all = append(all, vm)
 		} else {
 			due = append(due, svc)
 		}
 	}
 	return append(all, wait.Map(due, parallelReads, func(svc *conf.Service) VM { return t.read(ctx, c, svc) })...)
+}
+
+// Of returns one managed VM, as All does with Cached. Another service has no images.
+func (t *Tracker) Of(ctx context.Context, c *conf.Config, service string) VM {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	vm, current := t.cached(c, service)
+	if svc := c.Service(service); !current && svc != nil && svc.VM != nil {
+		return t.read(ctx, c, svc)
+	}
+	return vm
+}
+
+func (t *Tracker) cached(c *conf.Config, service string) (_ VM, current bool) {
+	stored, _ := t.entries.Load(service)
+	e, _ := stored.(entry)
+	return e.VM, e.conf == c && e.hash == t.Records.Hash(service)
 }
 
 // Cached is the argument of All that selects no service.

@@ -26,7 +26,8 @@ type problemKey struct {
 // A need is something that VMs require of the node, such as a mount or a bridge.
 func (m *Monitor) merge() cluster.NodeHealth {
 	affected := map[problemKey][]string{}
-	report := cluster.NodeHealth{Hooks: m.hooks, CPU: m.cpu, Features: m.features, Rivals: m.rivals, Degraded: m.degraded, Replicas: m.replicas}
+	report := cluster.NodeHealth{Hooks: m.hooks, CPU: m.cpu, Features: m.features, Rivals: m.rivals, Degraded: m.degraded, Replicas: m.replicas,
+		Services: maps.Clone(m.mounts)}
 	for _, service := range slices.Sorted(maps.Keys(m.vms)) {
 		if m.vms[service].passthrough {
 			report.Passthrough = append(report.Passthrough, service)

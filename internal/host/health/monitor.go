@@ -70,6 +70,7 @@ type Monitor struct {
 	checkAll bool            // all VMs are due for a check
 	due      map[string]bool // names of the services that are due for a check
 	rivals   map[string][]string
+	mounts   map[string]cluster.ServiceFacts
 	degraded []string
 	replicas []cluster.Replica
 	wiring   wiring
@@ -114,6 +115,11 @@ func (m *Monitor) Run(ctx context.Context) {
 // SetRivals sets cluster.NodeHealth.Rivals in the report.
 func (m *Monitor) SetRivals(ctx context.Context, rivals map[string][]string) {
 	m.update(ctx, func() { m.rivals = rivals })
+}
+
+// SetMounts sets the entries of VMs in cluster.NodeHealth.Services.
+func (m *Monitor) SetMounts(ctx context.Context, mounts map[string]cluster.ServiceFacts) {
+	m.update(ctx, func() { m.mounts = mounts })
 }
 
 // AwaitFirst returns when the first results have been submitted, or after firstRoundWait.

@@ -40,7 +40,7 @@ func TestKindsOfDisks(t *testing.T) {
 		if err != nil {
 			guarded = "refused"
 		}
-		if locked := fmt.Sprint(blockDevices(imagesOf(text, nil))); recorded != tt.recorded || guarded != tt.guarded || locked != tt.locked {
+		if locked := fmt.Sprint(blockDevices(imagesOf(text))); recorded != tt.recorded || guarded != tt.guarded || locked != tt.locked {
 			t.Errorf("%s: recorded %q, guarded by a saved state %s, locked %s; want %q, %s, %s", text, recorded, guarded, locked, tt.recorded, tt.guarded, tt.locked)
 		}
 	}
@@ -61,7 +61,7 @@ func TestVariableStoreAndDataFileAreDevices(t *testing.T) {
 		"<devices>" + disk("qcow2", "overlay") + "</devices>":                                                                         "[{/dev/vg/base true}]",
 		"<devices>" + disk("raw", "raw") + "</devices>":                                                                               "[]",
 	} {
-		images := newHost("").withHeaderImages(t.Context(), imagesOf("<domain>"+body+"</domain>", nil))
+		images := newHost("").withHeaderImages(t.Context(), imagesOf("<domain>"+body+"</domain>"))
 		if got := fmt.Sprint(blockDevices(images)); got != want {
 			t.Errorf("%s: %s; want %s", body, got, want)
 		}

@@ -1,23 +1,38 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 )
 
-// imagesOf returns the disk images of a domain XML, after substituting the disks that the VM last ran on
-// (`recorded`). Errors in the XML are left for libvirt to report.
-func imagesOf(definition string, recorded []vmrecord.Disk) []domxml.Disk {
+// startedDomain returns a definition with the disks and drives of a VM's record. Host.startXML and libvirt report the errors.
+func startedDomain(definition string, record vmrecord.Record) domxml.Domain {
 	domain, err := domxml.Open(definition)
 	if err != nil {
-		return nil
+		return domxml.Domain{}
 	}
-	_, _ = vmrecord.ApplyDisks(domain, recorded, vmrecord.Unresolved)
+	_, _ = record.Apply(domain, vmrecord.Unresolved)
+	domain.Eject(record.Ejected)
+	return domain.Domain
+}
+
+// imagesOf returns the disk images of a domain XML. Errors in the XML are left for libvirt to report.
+func imagesOf(definition string) []domxml.Disk {
+	domain, _ := domxml.Parse(definition)
+	return domain.Images()
+}
+
+// imagesIn returns the images of a domain, and the backing files of the disks that it last ran on.
+func imagesIn(domain domxml.Domain, recorded []vmrecord.Disk) []domxml.Disk {
 	images := domain.Images()
 	for _, disk := range recorded {
 		// Add the recorded backing files, because a definition need not list the backing chain.
@@ -62,4 +77,22 @@ func onStorage[T any](ctx context.Context, h *Host, key string, f func() (T, err
 		return v, errStorageHangs(err)
 	}
 	return withDeadline(ctx, func() (T, error) { defer leave(); return f() })
+}
+
+// PrepareDisks precedes every start of a domain that runs nowhere, also by another program. It flushes this node's cache of
+// the domain's devices, because other nodes may have written to them. It also deletes the overlay that a failed host
+// has left of a transient disk, which libvirt would refuse to replace.
+func (h *Host) PrepareDisks(ctx context.Context, domain domxml.Domain, record vmrecord.Record) error {
+	_, err := onStorage(ctx, h, "devices of "+domain.Name, func() (none struct{}, err error) {
+		for _, d := range imagesIn(domain, record.Disks) {
+			if d.Transient {
+				os.Remove(cmp.Or(d.Path(), diskuse.Resolve(d.Image())) + ".TRANSIENT-" + domain.Name) // libvirt reports one that remains
+			}
+			if d.Source.File == "" || strings.HasPrefix(d.Source.File, "/dev/") {
+				err = cmp.Or(err, diskuse.FlushCache(d.Image(), record.Storage[d.Image()].Device))
+			}
+		}
+		return none, err
+	})
+	return err
 }

@@ -61,7 +61,7 @@ func (h *Host) shareMirrors(ctx context.Context, name string, vm checkedVM) erro
 	if h.volumes.mirrors == nil || len(vm.replicas) == 0 {
 		return nil
 	}
-	return h.volumes.mirrors.Share(ctx, name, h.pathsOf(ctx, imagesOf(vm.live, nil)))
+	return h.volumes.mirrors.Share(ctx, name, h.pathsOf(ctx, imagesOf(vm.live)))
 }
 
 // demoteMirrors does nothing while the VM runs on this host.

@@ -61,10 +61,12 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 			local.OtherName = nameOfUUID(l, base.UUID)
 		}
 		if live == nil {
-			local.Disks = remainingDisks(base)
+			local.Disks, local.Drives, local.Cards, local.Chains = remainingDisks(base), base.Drives, base.Cards, base.Chains
 			if live, err = domxml.Open(local.Definition); err != nil {
 				return local, err
 			}
+		} else {
+			h.followChains(ctx, c, &live.Domain, &local, base.Chains)
 		}
 		nvram, tpm := nvramPath(live.Domain, svc.Name), tpmPath(live.Domain, local.UUID)
 		if !local.Exists && local.OtherName != "" { // the files belong to the domain named OtherName
@@ -147,6 +149,10 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 	}
 	h.nameVolumes(l, live, configured)
 	local.Disks = vmrecord.RunningDisks(live, configured, base.Disks)
+	local.Drives, local.Cards = base.Drives, live.Cards()
+	if file != "" || m.Defined { // otherwise the definition is that of the running guest
+		local.Drives = vmrecord.RunningDrives(live, configured, base.Drives)
+	}
 	h.markSlice(m.Name, live, local.Disks)
 	return local, live, nil
 }

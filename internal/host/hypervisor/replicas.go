@@ -44,7 +44,7 @@ func (h *Host) replicaCondition(ctx context.Context, here *conn, name, node stri
 		if err != nil {
 			return nil, fmt.Errorf("cannot list the VM's disks to check their DRBD devices: %w", err)
 		}
-		known = append(known, h.findReplicas(ctx, here, imagesOf(live, nil))...)
+		known = append(known, h.findReplicas(ctx, here, imagesOf(live))...)
 	}
 	if len(known) == 0 {
 		return nil, nil

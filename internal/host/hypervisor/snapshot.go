@@ -126,6 +126,9 @@ func restore(ctx context.Context, l *link, name string, from source, saved time.
 	if err := os.Rename(file, taken); err != nil {
 		return err
 	}
+	if pausing := domxml.PauseOnErrors(text); pausing != text {
+		return l.DomainRestoreFlags(taken, pausing, 0)
+	}
 	return l.DomainRestoreFlags(taken, "", 0)
 }
 

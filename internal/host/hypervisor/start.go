@@ -173,9 +173,10 @@ func (h *Host) start(ctx context.Context, svc conf.Service, from source, definit
 	record := from.record
 	h.recordStop(svc.Name, "")   // clear the reason for the previous stop
 	h.validated.Delete(svc.Name) // a restarted libvirtd can reuse the domain's ID
-	leftOut := slices.Concat(record.File.Detached, record.Ejected)
-	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(leftOut, d.Image()) })
-	if from.devices = h.bypassPools(ctx, own, images); len(from.devices)+len(record.Ejected) > 0 {
+	domain := startedDomain(definition, record)
+	images := imagesIn(domain, record.Disks)
+	from.devices = h.bypassPools(ctx, own, images)
+	if len(from.devices)+len(record.Ejected) > 0 || domxml.PauseOnErrors(definition) != definition {
 		from.xml = definition // startXML edits the text
 	}
 	// A pool or network that fails to start is not an error yet, because a libvirt hook may supply what is
@@ -200,6 +201,12 @@ func (h *Host) start(ctx context.Context, svc conf.Service, from source, definit
 	findVolumes(ctx, own, images)
 	missing, err := h.checkNewestData(ctx, own, svc, images, from)
 	if err != nil {
+		return false, err
+	}
+	if err := h.CheckChains(ctx, domain, record.Chains); err != nil {
+		return false, err
+	}
+	if err := h.PrepareDisks(ctx, domain, record); err != nil {
 		return false, err
 	}
 	if begun, err := h.launch(ctx, own, svc, from); err != nil {
@@ -282,21 +289,27 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 	}
 	defer d.Free()
 	// The domain is defined first, so that an administrator can edit it if startXML rejects its disks.
-	switch text, err := h.startXML(l, name, from); {
-	case err != nil:
+	text, err := h.startXML(l, name, from)
+	if err != nil {
 		return err
-	case text != "":
-		return createXML(ctx, l, text)
 	}
-	var flags libvirt.DomainCreateFlags
 	if saved, err := d.HasManagedSaveImage(0); err == nil && saved {
 		h.noteOnce(name, "discarding the managed save image, because the disks may have changed since the save")
-		flags = libvirt.DOMAIN_START_FORCE_BOOT
+		if err := d.ManagedSaveRemove(0); err != nil {
+			return err
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return d.CreateWithFlags(flags)
+	if text == "" {
+		return d.Create()
+	}
+	if err := createXML(ctx, l, text); err != nil {
+		return err
+	}
+	h.keepErrorPolicy(l, name, from.xml)
+	return nil
 }
 
 // createXML starts a domain without changing its persistent definition, if it has one.

@@ -19,6 +19,7 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	unedited := domain.String()
 	changed, err := from.record.Apply(domain, l.canonicalImage)
 	if err != nil {
 		return "", fmt.Errorf("%w; correct the disk in %s, or, if the newer image was merged or is to be discarded, run '%s'",
@@ -27,23 +28,20 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	for _, difference := range changed {
 		h.noteOnce(name, difference+"; starting the VM on the disks that it last ran on")
 	}
-	edited := domain.UseDevices(from.devices) || len(changed) > 0
-	edited = from.record.DropSlices(domain) || edited
-	edited = domain.Eject(from.record.Ejected) || edited
-	if !from.transient {
-		if !edited {
-			return "", nil
-		}
-		return domain.String(), nil
-	}
-	boundToUUID := domain.KeepTPM() || !from.record.Empty()
+	domain.UseDevices(from.devices)
+	from.record.DropSlices(domain)
+	domain.Eject(from.record.Ejected)
+	boundToUUID := from.transient && (domain.KeepTPM() || !from.record.Empty())
 	if boundToUUID && from.uuid == "" && from.record.UUID != "" {
 		domain.SetUUID(from.record.UUID)
 	}
-	if !boundToUUID && !edited {
+	switch text := domxml.PauseOnErrors(domain.String()); {
+	case text != unedited:
+		return text, nil
+	case from.transient:
 		return from.xml, nil
 	}
-	return domain.String(), nil
+	return "", nil
 }
 
 // origin returns where an administrator edits the definition, for use in error messages.

@@ -107,7 +107,7 @@ func (s *volumeState) resolve(ctx context.Context, devices []blockDevice) ([]vol
 // currentDevices returns the devices in libvirt's XML, which includes hot-plugged disks.
 func (h *Host) currentDevices(ctx context.Context, c *conn, name string) ([]blockDevice, error) {
 	text, err := onDomain(ctx, c, c.limits.ask, name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
-	return blockDevices(h.withHeaderImages(ctx, imagesOf(text, nil))), err
+	return blockDevices(h.withHeaderImages(ctx, imagesOf(text))), err
 }
 
 // activateVolumes activates the volumes of a VM that is about to start.

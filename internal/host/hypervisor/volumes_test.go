@@ -199,10 +199,14 @@ func TestDestroyDoesNotWaitForDLM(t *testing.T) {
 }
 
 func TestBlockDevicesIncludeRecordedDisks(t *testing.T) {
-	got := blockDevices(imagesOf(volumeDefinition, []vmrecord.Disk{{Target: "vdc", Source: "/dev/vg/new", Hotplugged: true, Backing: []string{"/images/mid", "/dev/vg/base"},
+	got := blockDevices(imagesOfRecord(volumeDefinition, []vmrecord.Disk{{Target: "vdc", Source: "/dev/vg/new", Hotplugged: true, Backing: []string{"/images/mid", "/dev/vg/base"},
 		XML: "<disk type='block'><source dev='/dev/vg/new'/><target dev='vdc'/></disk>"}}))
 	want := []blockDevice{{"/dev/vg/own", false}, {"/dev/vg/common", true}, {"/dev/vg/new", false}, {"/dev/vg/base", true}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
+}
+
+func imagesOfRecord(definition string, disks []vmrecord.Disk) []domxml.Disk {
+	return imagesIn(startedDomain(definition, vmrecord.Record{Disks: disks}), disks)
 }

@@ -75,6 +75,11 @@ func (files Files) Names(path string) bool {
 	return slices.ContainsFunc(files, func(f openFile) bool { return f.names(path) })
 }
 
+// Writes reports whether a file was opened under a path for writing. It does not block.
+func (files Files) Writes(path string) bool {
+	return slices.ContainsFunc(files, func(f openFile) bool { return f.names(path) && f.writable() })
+}
+
 // stat asks for no times, because NFS would first write all dirty pages of the file.
 func stat(path string, flags int) (st unix.Statx_t, err error) {
 	err = unix.Statx(unix.AT_FDCWD, path, flags, unix.STATX_TYPE|unix.STATX_INO|unix.STATX_NLINK, &st)

@@ -15,6 +15,7 @@ import (
 type Qcow2 struct {
 	Backing, BackingFormat, DataFile string
 	Snapshots                        uint64 // the number of internal snapshots
+	EmptySize                        int64  // a file that is no longer than this holds no data
 }
 
 const (
@@ -64,6 +65,7 @@ func parseQcow2(b []byte) (Qcow2, error) {
 		return string(b[at : at+length])
 	}
 	image := Qcow2{Backing: text(binary.BigEndian.Uint64(b[8:]), u32(16)), Snapshots: u32(60)}
+	image.EmptySize = int64(4<<u32(20) + 8*u32(36)) // the clusters of the header and the refcounts, and the L1 table
 	at := uint64(72)
 	if version := u32(4); version >= 3 {
 		at = u32(100)

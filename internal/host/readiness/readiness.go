@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
@@ -115,6 +116,9 @@ type Node struct {
 	Definition func(svc conf.Service) (string, error)
 	// ImageStorage returns the storage on which the VM last used its images. It is nil if there are no VM records.
 	ImageStorage func(svc conf.Service) vmrecord.StorageMap
+	// Chains returns that part of the VM's record, and Managed the disks of all VMs. Both are nil if there are no VM records.
+	Chains  func(svc conf.Service) vmrecord.Chains
+	Managed func() []diskuse.VM
 	// LastLibvirt returns the version of the libvirt that ran the VM last, or 0. It is nil if there are no VM records.
 	LastLibvirt func(svc conf.Service) uint32
 	// Rescans lets the check rescan a device that the VM has at a larger size.

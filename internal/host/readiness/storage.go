@@ -35,7 +35,27 @@ func (c *vmCheck) storage(ctx context.Context) {
 			// A migration needs the medium that is in the drive.
 			r.kind, r.drive, r.dispensable = string(cluster.NeedCD), d.Target.Dev, c.req.Live == "" && c.domain.Dispensable(d)
 		}
-		c.disk(ctx, d, r)
+		c.chain(ctx, d, c.disk(ctx, d, r))
+	}
+}
+
+// chain predicts ChainCheck for a disk that was found. A running guest has the last write, whatever lies beside its image.
+func (c *vmCheck) chain(ctx context.Context, d domxml.Disk, l storage.Location) {
+	if c.Chains == nil || c.targetsOnly || !l.Readable {
+		return
+	}
+	check := ChainCheck{c.domain, c.Chains(c.svc), c.Managed}
+	var refusal error
+	c.onStorage(ctx, func() {
+		refusal, _ = storage.Read(ctx, c.survey, l, func() (error, error) { return check.Disk(d), nil }) // the probe reports a hang
+	})
+	severity := cluster.Blocker
+	if errors.As(refusal, new(vmrecord.NewerOverlay)) {
+		severity = cluster.StartBlocker
+	}
+	if refusal != nil {
+		remedy := "qemu-img info -U --backing-chain " + quote(d.Image()) + " # " + vmrecord.Remedy(quote(c.svc.FullName()), refusal)
+		c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: d.Image()}, severity, remedy, causeOtherCopy, refusal)
 	}
 }
 
@@ -86,8 +106,8 @@ func lookupError(err error) error {
 	return Unmet("is not accessible: " + errno.Error())
 }
 
-// disk checks a disk with its data file and backing chain.
-func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) {
+// disk checks a disk with its data file and backing chain, and returns where its image is stored.
+func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) storage.Location {
 	name := d.Image()
 	if d.Source.Pool != "" {
 		if d.Source.File = c.volume(ctx, d, r); !filepath.IsAbs(d.Source.File) || d.Source.Mode == "direct" {
@@ -107,6 +127,7 @@ func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) {
 	case l.Readable && !c.targetsOnly && cmp.Or(d.Driver.Type, d.Format.Type) == "qcow2":
 		c.backingChain(ctx, d, l, r.missing)
 	}
+	return l
 }
 
 // likeDisk returns image with the access settings of disk d, so that the image counts as writable if d

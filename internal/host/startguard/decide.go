@@ -85,7 +85,7 @@ func checkDevices(guest, managed diskuse.VM) error {
 	return nil
 }
 
-// Managed returns the VMs in the index. There are none if the guard is off, or if the index is damaged.
+// Managed returns the VMs in the index. There are none if it is missing or damaged.
 func (g Guard) Managed() []diskuse.VM {
 	vms, _ := g.readIndex()
 	return vms

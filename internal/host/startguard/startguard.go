@@ -69,15 +69,21 @@ func (g Guard) script() string {
 	return strings.NewReplacer("@DIR@", cluster.ShellWord(g.runFile()), "@ROOT@", g.Root, "@PROGRAM@", words[0], "@COMMAND@", strings.Join(words, " ")).Replace(hookScript)
 }
 
+// WriteIndex lists the managed VMs, unless the index is current. The checks before a write to a device read it even if
+// there is no hook.
+func (g Guard) WriteIndex(vms []diskuse.VM) error {
+	slices.SortFunc(vms, func(a, b diskuse.VM) int { return strings.Compare(a.Name, b.Name) })
+	text, err := json.Marshal(index{fileFormat, vms})
+	if err != nil || hasContent(g.indexFile(), text) {
+		return err
+	}
+	return atomicfile.Replace(g.indexFile(), text, 0o600)
+}
+
 // Install writes the index and the hook, unless they are current. `awaitLibvirt` returns when libvirt's daemon
 // accepts connections; until then it ignores a request to look for hooks.
 func (g Guard) Install(vms []diskuse.VM, awaitLibvirt func() error) error {
-	slices.SortFunc(vms, func(a, b diskuse.VM) int { return strings.Compare(a.Name, b.Name) })
-	text, err := json.Marshal(index{fileFormat, vms})
-	if err == nil && !hasContent(g.indexFile(), text) {
-		err = atomicfile.Replace(g.indexFile(), text, 0o600)
-	}
-	if err != nil {
+	if err := g.WriteIndex(vms); err != nil {
 		return err
 	}
 	hook, unloaded := g.Root+HookFile, g.runFile("unloaded")
@@ -123,10 +129,8 @@ func (g Guard) reloadLibvirt(await func() error) error {
 	return nil
 }
 
-// Remove removes the hook and the index.
-func (g Guard) Remove() error {
-	return errors.Join(removeFile(g.Root+HookFile), removeFile(g.indexFile()))
-}
+// Remove removes the hook.
+func (g Guard) Remove() error { return removeFile(g.Root + HookFile) }
 
 // Starting tells the hook that this process starts a VM, until `ended` is called. The mark is a link that dangles if
 // the process dies. Without it, the hook asks cmand, so errors are ignored.

@@ -105,7 +105,7 @@ type NodeHealth struct {
 	Features []string `json:",omitempty" since:"19"`
 	// Passthrough lists the VMs whose guests see the host's CPU, sorted.
 	Passthrough []string `json:",omitempty"`
-	// Services has an entry for each <service> that the node has checked.
+	// Services has an entry for each <service> that the node has checked, and for each VM whose disk it has mounted.
 	Services map[string]ServiceFacts `json:",omitempty"`
 	// Locked lists the VMs whose locks the node could not release, because the storage of their volumes fails. It is sorted.
 	Locked []string `json:",omitempty"`

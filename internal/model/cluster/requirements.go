@@ -15,7 +15,8 @@ type Requirements struct {
 	Advice    []string
 }
 
-// ServiceFacts is what a node reports about a <service>, in addition to its problems.
+// ServiceFacts is what a node reports about a <service>, in addition to its problems. For a VM, it lists only the disks
+// that the node has mounted for writing.
 type ServiceFacts struct {
 	// Accounts has the UIDs that own data on the service's file systems, such as "postgres=104".
 	Accounts string `json:",omitempty"`

@@ -124,8 +124,29 @@ func (d *Document) UseDevices(devices map[string]string) (changed bool) {
 			changed = true
 		}
 	}
-	d.Domain, _ = Parse(d.String()) // cannot fail, because the XML was valid before the edit
+	d.reparse()
 	return changed
+}
+
+// reparse updates Domain after an edit. That cannot fail, because the XML was valid before.
+func (d *Document) reparse() { d.Domain, _ = Parse(d.String()) }
+
+// PauseOnErrors returns a definition in which an I/O error pauses the guest, unless a disk has its own error_policy. A
+// guest must see the errors of a disk that it shares, or whose SCSI commands it sends itself. Invalid XML is returned
+// unchanged.
+func PauseOnErrors(definition string) string {
+	d, err := Open(definition)
+	if err != nil || d.Type != "kvm" && d.Type != "qemu" {
+		return definition
+	}
+	for i, disk := range d.Disks {
+		exempt := bool(disk.Shareable) || disk.Device == "lun" || disk.Image() == ""
+		if disk.Writable() && disk.Driver.ErrorPolicy == "" && !exempt {
+			child(d.disk(i), "driver").CreateAttr("error_policy", "stop")
+			definition = d.String()
+		}
+	}
+	return definition
 }
 
 func (d *Document) editWith(element string, edit func(*etree.Element)) error {

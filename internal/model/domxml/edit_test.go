@@ -55,3 +55,26 @@ func FuzzOpen(f *testing.F) {
 		}
 	})
 }
+
+func TestPauseOnErrors(t *testing.T) {
+	const source = "<source file='/a'/>"
+	for disk, want := range map[string]string{
+		"<disk>" + source: "stop",
+		"<disk><driver type='qcow2' rerror_policy='report'/>" + source: "stop",
+		"<disk><transient/>" + source:                                  "stop",
+		"<disk><driver error_policy='report'/>" + source:               "report",
+		"<disk><driver error_policy='enospace'/>" + source:             "enospace",
+		"<disk><shareable/>" + source:                                  "",
+		"<disk><readonly/>" + source:                                   "",
+		"<disk device='lun'>" + source:                                 "",
+		"<disk device='cdrom'>" + source:                               "",
+		"<disk type='vhostuser'><source type='unix' path='/s'/>":       "",
+	} {
+		before := "<domain type='kvm'><devices>" + disk + "</disk></devices></domain>"
+		after := PauseOnErrors(before)
+		d, err := Parse(after)
+		if err != nil || d.Disks[0].Driver.ErrorPolicy != want || (want == "stop") == (after == before) || PauseOnErrors(after) != after {
+			t.Errorf("%s becomes %s, %v; want the policy %q, and no other change", before, after, err, want)
+		}
+	}
+}

@@ -54,13 +54,12 @@ func (d *Domain) Dispensable(disk Disk) bool {
 func (d *Document) Eject(images []string) (changed bool) {
 	for i, disk := range d.Disks {
 		if slices.Contains(images, disk.Image()) && d.Dispensable(disk) {
-			d.disk(i).CreateAttr("type", "file")
-			removeChildren(d.disk(i), "source", "backingStore")
+			emptyDrive(d.disk(i))
 			changed = true
 		}
 	}
 	if changed {
-		d.Domain, _ = Parse(d.String()) // cannot fail, because the XML was valid before the edit
+		d.reparse()
 	}
 	return changed
 }

@@ -67,7 +67,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	wentBack := !local.Running && !role.OnlySource && k.Store.lost(name, role.Version) && !k.isInstalled(svc, local, role.Version)
 	switch {
 	case role.Holder && !wentBack && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
-		located = k.learnStorage(ctx, svc, &local) && !local.awaitsWrites()
+		located = k.learnStorage(ctx, svc, &local) && !local.awaitsWrites() && !local.Unexamined
 		change, err = k.capture(ctx, svc, role, local, base, stored)
 		if role.Version.Holder == k.Store.local {
 			k.Store.extendBasis(ctx, name, generationOf(role.Version))
@@ -169,14 +169,17 @@ func (r Record) withoutNode() Record {
 			s.Modified = 0
 		}
 	}
-	r.File.Node = 0
+	r.File.Node, r.Chains.Run = 0, ""
 	return r
 }
 
-func (r Record) hasTemporaryDisks() bool { return slices.ContainsFunc(r.Disks, Disk.temporary) }
+func (r Record) hasTemporaryDisks() bool {
+	return slices.ContainsFunc(r.Disks, Disk.temporary) || slices.ContainsFunc(r.Drives, Drive.changed)
+}
 
 func (r Record) withoutTemporaryDisks() Record {
 	r.Disks = slices.DeleteFunc(slices.Clone(r.Disks), Disk.temporary)
+	r.Drives = slices.DeleteFunc(slices.Clone(r.Drives), Drive.changed)
 	return r
 }
 

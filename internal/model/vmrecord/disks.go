@@ -97,9 +97,14 @@ func endangered(disks []Disk, definition string) (found []Disk) {
 	return found
 }
 
-// Apply is like ApplyDisks for a whole record: it also removes the disks that were detached from the VM.
-// It returns a description of each change.
+// Apply is like ApplyDisks for a whole record: it also removes the disks that were detached from the VM, and restores its
+// drives and MAC addresses. It returns a description of each change of a disk or drive.
 func (r Record) Apply(domain *domxml.Document, resolve Resolver) (differences []string, err error) {
+	domain.KeepMACs(r.Cards)
+	differences, err = applyDrives(domain, r.Drives)
+	if err != nil {
+		return nil, err
+	}
 	for _, image := range r.File.Detached {
 		if i := slices.IndexFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && e.Image() == image }); i >= 0 {
 			differences = append(differences, fmt.Sprintf("disk %s (%s) was detached, but is still in this node's definition", domain.Disks[i].Target.Dev, image))

@@ -84,13 +84,17 @@ func (e OtherDevice) Error() string {
 	return fmt.Sprintf("disk %s is another device (%s) than the VM's (%s)", e.Image, e.Found, e.Recorded)
 }
 
-// Remedy returns the advice for an error of StorageMap.Check.
+// Remedy returns the advice for an error of StorageMap.Check, and for a NewerOverlay or OtherBacking.
 func Remedy(service string, err error) string {
 	switch {
 	case errors.As(err, new(OtherDevice)):
 		return "use a name in /dev/disk/by-id, or, only if you have replaced the device, run here: " + MovedCommand(service)
 	case errors.As(err, new(SmallerDevice)):
 		return "rescan the device on this node, or, only if you have shrunk it, run: " + MovedCommand(service)
+	case errors.As(err, new(NewerOverlay)):
+		return "start the node that ran the VM last, or name the snapshot in the definition, or, only to discard its writes, run: " + MovedCommand(service)
+	case errors.As(err, new(OtherBacking)):
+		return "put the former file back, or, only if this one has the same data, run: " + MovedCommand(service)
 	case errors.As(err, new(OtherShare)):
 		return "mount the VM's share and correct /etc/fstab, or, only if this copy is current, run: " + MovedCommand(service)
 	}
@@ -221,6 +225,9 @@ func (k Keeper) learnDevices(ctx context.Context, svc conf.Service, r *Record) {
 	r.Storage = storage
 }
 
-// StorageOnly returns a record that holds nothing but the places of this node's newest record of a VM. A start
+// StorageOnly returns a record that holds nothing but the places and Chains of this node's newest record of a VM. A start
 // that uses the state in this node's libvirt needs them too.
-func (k Keeper) StorageOnly(svc conf.Service) Record { return Record{Storage: k.newest(&svc).Storage} }
+func (k Keeper) StorageOnly(svc conf.Service) Record {
+	r := k.newest(&svc)
+	return Record{Storage: r.Storage, Chains: r.Chains}
+}

@@ -50,6 +50,8 @@ type Local struct {
 	Saved int64
 	// OtherName is the name of another domain that has the recorded UUID (that of `base` in Host.ReadState).
 	OtherName string
+	// Unexamined is set if the storage has not responded in time, so that Chains may be outdated.
+	Unexamined bool
 	// Unreadable is the error from reading the UEFI variables or the TPM state. If it is set, the unreadable
 	// state is reported as missing.
 	Unreadable error
@@ -94,6 +96,7 @@ func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local,
 	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {
 		disks, former := base.guarding(local.Definition)
 		base.Disks, base.File = disks, FileState{Node: base.File.Node, UUID: base.File.UUID, Named: base.File.Named, Former: former}
+		base.Drives, base.Cards, base.Chains = nil, nil, Chains{}
 		if local.Running { // the places describe the disks of the former VM
 			base.Storage = nil
 		}

@@ -53,6 +53,10 @@ type Record struct {
 	// Disks are the writable disks that the VM last ran on.
 	Disks   []Disk     `json:",omitempty"`
 	Storage StorageMap `json:"Places,omitempty"` // empty in a record of release 0.3 or 0.4
+	Chains  Chains     `json:",omitzero"`
+	// Drives and Cards are those of the VM's last run. Releases before 0.12 write neither these fields nor Chains.
+	Drives []Drive       `json:",omitempty"`
+	Cards  []domxml.Card `json:",omitempty"`
 	// File describes the XML file from which cluster.conf creates the VM. Without one, only Former is set.
 	File FileState `json:",omitzero"`
 	// NVRAM and TPM are nil if the VM has no such device, or if its state is on a shared file system.

@@ -42,8 +42,12 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 		place.Size = cmp.Or(forget.Shrunk[image], place.Size)
 		c.Storage[image] = place
 	}
-	if c.Disks, c.File = nil, (FileState{}); !forget.Disks {
-		c.Disks, c.File = newest.Disks, newest.File
+	c.Disks, c.Drives, c.File, c.Chains = newest.Disks, newest.Drives, newest.File, newest.Chains
+	if forget.Disks {
+		c.Disks, c.Drives, c.File = nil, nil, FileState{}
+	}
+	if forget.Disks || forget.Storage {
+		c.Chains = Chains{Accepted: true}
 	}
 	if forget.Storage { // the administrator has looked at this node's devices, and not at the holder's
 		k.learnDevices(ctx, *svc, &c.Record)

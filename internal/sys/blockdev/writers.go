@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -15,12 +16,9 @@ func Writers() map[string]int {
 	found := map[string]int{}
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, link := range descriptors {
-		key, _ := os.Readlink(link)
+		key := written(link)
 		pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
-		if !filepath.IsAbs(key) || pid == os.Getpid() {
-			continue
-		}
-		if info, err := os.Lstat(link); err != nil || info.Mode()&0o200 == 0 {
+		if key == "" || pid == os.Getpid() {
 			continue
 		}
 		if strings.HasPrefix(key, "/dev/") { // stat could hang on another file
@@ -29,6 +27,25 @@ func Writers() map[string]int {
 		found[key] = pid
 	}
 	return found
+}
+
+// written returns the path of a descriptor in /proc if it is open for writing, or "".
+func written(link string) string {
+	path, _ := os.Readlink(link)
+	if info, err := os.Lstat(link); err != nil || info.Mode()&0o200 == 0 || !filepath.IsAbs(path) {
+		return ""
+	}
+	return path
+}
+
+// Serves returns the file of a loop device, or the files that the process behind an NBD device writes to.
+func (d Device) Serves() []string {
+	paths := []string{d.Attribute("loop/backing_file")}
+	descriptors, _ := filepath.Glob("/proc/" + d.Attribute("pid") + "/fd/*")
+	for _, link := range descriptors {
+		paths = append(paths, written(link))
+	}
+	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
 }
 
 // CheckUnwritten returns an error if another process, such as QEMU, has a device or file open for writing.

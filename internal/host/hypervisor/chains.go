@@ -1,0 +1,79 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/qemuproc"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/startguard"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// chainTime limits followChains. Storage that hangs must not delay a record.
+const chainTime = time.Second
+
+func (h *Host) chainCheck(domain *domxml.Domain, recorded vmrecord.Chains) readiness.ChainCheck {
+	return readiness.ChainCheck{Domain: domain, Recorded: recorded, Managed: startguard.Guard{StateDir: h.stateDir}.Managed}
+}
+
+// followChains sets the Chains of a VM that runs here. A fingerprint is taken again only when the guest itself may have
+// changed the file, as with a commit, and only from the file that it has open.
+func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, local *vmrecord.Local, known vmrecord.Chains) {
+	ctx, cancel := withLimit(ctx, chainTime)
+	defer cancel()
+	pid := h.run(c, live.Name).QEMU
+	run := fmt.Sprint(pid, local.Checkpoints)
+	for _, d := range local.Disks {
+		run += fmt.Sprint(d.Source, d.Backing)
+	}
+	run = vmrecord.Hash([]byte(run))
+	now, err := onStorage(ctx, h, "chains of "+live.Name, func() (vmrecord.Chains, error) {
+		now := vmrecord.Chains{Backing: map[string]string{}, Overlays: map[string]int64{}}
+		for _, d := range live.Disks {
+			if !d.Durable() {
+				continue
+			}
+			if _, written := h.chainCheck(live, known).NewestOverlay(d); written != 0 {
+				now.Overlays[d.Image()] = written
+			}
+			for _, b := range d.Chain()[1:] {
+				path, files := b.Image(), qemuproc.OpenFiles(pid)
+				recorded := known.Backing[path]
+				switch verdict := files.Compare(path); {
+				case files.Writes(diskuse.Resolve(path)):
+					recorded = ""
+				case verdict == qemuproc.Other, verdict == qemuproc.NoPath:
+				case recorded == "" || run != known.Run:
+					recorded = readiness.Fingerprint(path)
+				}
+				if recorded != "" {
+					now.Backing[path], now.Run = recorded, run
+				}
+			}
+		}
+		return now, nil
+	})
+	if err != nil {
+		now, local.Unexamined = known, true
+	}
+	local.Chains = now
+}
+
+// CheckChains returns an error if the image files of a domain that is about to start do not fit together.
+func (h *Host) CheckChains(ctx context.Context, domain domxml.Domain, recorded vmrecord.Chains) error {
+	refusal, err := onStorage(ctx, h, "images of "+domain.Name, func() (refusal, _ error) {
+		for _, d := range domain.Disks {
+			refusal = cmp.Or(refusal, h.chainCheck(&domain, recorded).Disk(d))
+		}
+		return refusal, nil
+	})
+	if refusal != nil {
+		return fmt.Errorf("%w; %s", refusal, vmrecord.Remedy("vm:"+domain.Name, refusal))
+	}
+	return err
+}

@@ -1,0 +1,69 @@
+package vmrecord
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/domxml"
+)
+
+// A VM starts with the drives and media that it last had (I39). A change of the running guest overrules the definition
+// until that is edited for the same drive, or the VM is disabled. disks.go has the rules for the images of writable disks.
+
+// Drive compares one target of a running VM with its definition. Live and Named are results of domxml.Domain.Content.
+type Drive struct {
+	Target      string
+	Live, Named string `json:",omitempty"`
+	// Changed is set if the guest has changed later than the definition, so that a start repeats the change.
+	Changed bool `json:",omitempty"`
+	// XML is the <disk> element of a changed drive, unless that was detached.
+	XML string `json:",omitempty"`
+}
+
+// RunningDrives compares the live XML of a domain with the definition for its next start. The `previous` result tells
+// which of the two has changed. Without one, only an ejected medium and an attached drive count as changes of the guest:
+// the other differences are usually pending edits, such as an installer's CD that must not return.
+func RunningDrives(live, configured *domxml.Document, previous []Drive) (drives []Drive) {
+	var targets []string
+	for _, e := range slices.Concat(live.Disks, configured.Disks) {
+		targets = append(targets, e.Target.Dev)
+	}
+	slices.Sort(targets)
+	for _, target := range slices.Compact(targets) {
+		d := Drive{Target: target, Live: live.Content(target), Named: configured.Content(target)}
+		at, seen := live.DiskIndex(target), slices.IndexFunc(previous, func(p Drive) bool { return p.Target == target })
+		switch {
+		case d.Live == d.Named, at >= 0 && live.Disks[at].Writable():
+		case seen < 0:
+			d.Changed = d.Live == domxml.NoMedium || d.Named == ""
+		default:
+			before := previous[seen]
+			d.Changed = d.Live != before.Live || before.Changed && d.Named == before.Named
+		}
+		if d.Changed && at >= 0 {
+			d.XML = live.DiskXML(at)
+		}
+		drives = append(drives, d)
+	}
+	return drives
+}
+
+func (d Drive) changed() bool { return d.Changed }
+
+// applyDrives repeats the changes of the guest's drives in a definition, and describes them. A medium that was
+// inserted later never becomes the boot device, because it may be an installer.
+func applyDrives(domain *domxml.Document, drives []Drive) (differences []string, _ error) {
+	bootedFromDisk := domain.BootsFromDisk()
+	for _, d := range drives {
+		if !d.Changed || domain.Content(d.Target) != d.Named {
+			continue
+		}
+		if err := domain.SetDrive(d.Target, d.Live, d.XML); err != nil {
+			return nil, err
+		}
+		differences = append(differences, "drive "+d.Target+" was changed in the running guest, and differs from the definition")
+	}
+	if bootedFromDisk && !domain.BootsFromDisk() {
+		domain.SkipDrivesAtBoot()
+	}
+	return differences, nil
+}

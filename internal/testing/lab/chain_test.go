@@ -1,0 +1,98 @@
+package lab
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"fangnetz/internal/testing/prereq"
+)
+
+// add is addWriter for any guest. It does not check the history, because a test may discard writes.
+func (p *witnessPair) add(t *testing.T, w writer) writer {
+	w.share = p.share
+	w.define(t, p.host1)
+	p.guests = append(p.guests, w)
+	return w
+}
+
+// asClone puts a guest on an overlay of its image, which becomes its template.
+func (w writer) asClone(t *testing.T, h *Host) {
+	shell(t, h, fmt.Sprintf(`qemu-img create -q -f qcow2 -F raw -b %s %[1]s.qcow2 && virsh dumpxml %s | sed "s,%[1]s,&.qcow2,; s/type='raw'/type='qcow2'/" | virsh define /dev/stdin`, w.image(), w.name))
+}
+
+// TestReplacedTemplate changes the backing files of running guests, and then cuts the power of their host.
+func TestReplacedTemplate(t *testing.T) {
+	prereq.Long(t)
+	p := witnessPairIn(t, rack(t, 2, programs(t)...))
+	guests := map[string]writer{}
+	for _, name := range []string{"replaced", "copied", "committing", "aborted", "merged", "moved"} {
+		guests[name] = p.add(t, writer{name: name, mirrored: true})
+		guests[name].asClone(t, p.host1)
+	}
+	idle := p.add(t, writer{name: "idle", idles: true, mirrored: true})
+	p.form(t)
+	p.place(t, p.host1, p.guests[:len(guests)]...)
+	shell(t, p.host1, "set -e; cd "+sharePath("pair")+`
+cp replaced.img new; echo newer | dd of=new seek=100 conv=notrunc status=none; mv replaced.img old; mv new replaced.img
+cp copied.img new; mv new copied.img
+virsh blockcommit committing hda --active --wait
+virsh blockcommit aborted hda --active --wait; virsh blockjob aborted hda --abort
+`+commitOverlay("merged")+`; `+snapshotTo("merged", "merged.top")+`
+clusvcadm --move-disk vm:moved --disk hda --to $PWD/elsewhere.qcow2; echo gone >moved.img
+clusvcadm -e vm:idle; sleep 2; `+snapshotTo("idle", "idle.top")+`; `+commitOverlay("idle")+`
+qemu-img create -q -f qcow2 -F raw -b idle.img idle.left; qemu-io -c 'write 8k 4k' idle.left
+for vm in committing aborted merged moved idle; do clusvcadm --sync vm:$vm; done`)
+	const cause = "replaced.img of disk"
+	awaitScript(t, p.host2, "clustat --check | grep 'vm:replaced cannot restart.*"+cause+"'")
+
+	must(t, p.host1.PowerOff())
+	cut := time.Now()
+	for _, w := range append(p.guests[1:len(guests):len(guests)], idle) {
+		w.awaitWrite(t, witnessDeadline, cut, p.host2)
+	}
+	awaitStatus(t, p.host2, "put the former file back")
+	wantFailure(t, p.host2, "clusvcadm -d vm:replaced && cmand record show vm:replaced current | virsh create /dev/stdin", cause)
+	wantFailure(t, p.host2, "clusvcadm -e vm:replaced")
+	if n := len(p.host2.Processes(QEMU("replaced"))); n > 0 {
+		t.Fatal("the clone runs on another template")
+	}
+	shell(t, p.host2, "cd "+sharePath("pair")+" && mv replaced.img new && mv old replaced.img && clusvcadm -e vm:replaced")
+	guests["replaced"].awaitWrite(t, vmDeadline, cut, p.host2)
+
+	shell(t, p.host2, "cd "+sharePath("pair")+" && clusvcadm -d vm:replaced && mv new replaced.img")
+	wantFailure(t, p.host2, "clusvcadm -e vm:replaced")
+	shell(t, p.host2, "set -e; clusvcadm -d vm:replaced; cmand record restore --moved-disks vm:replaced current; clusvcadm -e vm:replaced; clusvcadm -R vm:replaced")
+	guests["replaced"].awaitWrite(t, vmDeadline, time.Now(), p.host2)
+}
+
+// TestSnapshotOfALostHost has a host that makes snapshots while it is cut off, and a guest that forges one.
+func TestSnapshotOfALostHost(t *testing.T) {
+	prereq.Long(t)
+	p := witnessPairIn(t, rack(t, 2, programs(t)...), "waits")
+	waits, discarded := p.guests[0], p.add(t, writer{name: "discarded"})
+	victim, forger := p.add(t, writer{name: "victim"}), p.add(t, writer{name: "victim2"})
+	p.form(t, ` start_guard="1"`, "")
+	p.place(t, p.host1, waits, discarded, victim)
+	shell(t, p.host1, "clusvcadm --sync vm:victim2")
+	setBMCs(t, false, p.host1)
+	must(t, p.host1.Cut(t.Context(), Cluster))
+	shell(t, p.host1, snapshotTo("waits", "waits.top")+" && "+snapshotTo("discarded", "monday.qcow2"))
+	waits.awaitWrite(t, vmDeadline, time.Now().Add(time.Second), p.host1)
+	must(t, p.host1.PowerOff())
+	cut := time.Now()
+	shell(t, p.host2, fmt.Sprintf("qemu-img create -q -f qcow2 -F raw -b %s %s && qemu-io -c 'write 8k 4k' %[2]s", victim.image(), forger.image()))
+	setBMCs(t, true, p.host1)
+
+	victim.awaitWrite(t, witnessDeadline, cut, p.host2)
+	awaitStatus(t, p.host2, "later writes in its snapshot "+sharePath("pair")+"/waits.top")
+	awaitStatus(t, p.host2, "cmand record restore --moved-disks vm:discarded current")
+	shell(t, p.host2, "set -e; clusvcadm -d vm:discarded; cmand record restore --moved-disks vm:discarded current; clusvcadm -e vm:discarded")
+	discarded.awaitWrite(t, vmDeadline, cut, p.host2)
+	if n := len(p.host2.Processes(QEMU("waits"))); n > 0 {
+		t.Fatal("the guest runs on its former image")
+	}
+	must(t, p.host1.Mend(t.Context(), Cluster))
+	p.bringUp(t, p.host1)
+	waits.awaitWrite(t, witnessDeadline, cut, nil) // its history shows that no write is lost
+}
