@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 	"time"
 
+	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/blockdev"
 )
 
@@ -28,10 +30,12 @@ func (c command) create(path, label string) error {
 		fmt.Fprintln(c.stdout, "Good thinking.")
 		return nil
 	}
-	device, err := qdisk.Open(path, os.O_RDWR|os.O_EXCL)
-	if errors.Is(err, syscall.EBUSY) {
-		return fmt.Errorf("%s is mounted, or in use by multipath, LVM, RAID or swap; see lsblk %[1]s", path)
+	text, _ := conf.ReadFile("/etc/cluster/cluster.conf") // a new cluster has none
+	users := overwrite.Users{VMs: startguard.Guard{StateDir: "/var/lib/cmand"}.Managed(), Services: conf.StorageUsesOf(text)}
+	if err := users.CheckUnused(path); err != nil {
+		return err
 	}
+	device, err := qdisk.Open(path, os.O_RDWR|os.O_EXCL)
 	if err != nil {
 		return err
 	}
