@@ -24,6 +24,9 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		if b, ok := e.Event.(rgmanager.Broken); ok {
 			d.followCheck(ctx, b)
 		}
+		if i, ok := e.Event.(rgmanager.Impaired); ok && i.Discrepancy.Kind.Replaced() {
+			d.monitor.Recheck(i.Service) // a replaced backing file prevents the failover
+		}
 		if _, routine := e.Event.(rgmanager.LoadSampled); routine {
 			d.statusChanged() // the protection report stays valid
 			break
