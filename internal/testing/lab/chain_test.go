@@ -79,6 +79,7 @@ func TestSnapshotOfALostHost(t *testing.T) {
 	must(t, p.host1.Cut(t.Context(), Cluster))
 	shell(t, p.host1, snapshotTo("waits", "waits.top")+" && "+snapshotTo("discarded", "monday.qcow2"))
 	waits.awaitWrite(t, vmDeadline, time.Now().Add(time.Second), p.host1)
+	shell(t, p.host1, "virsh suspend waits; virsh suspend discarded") // these guests never flush, so QEMU must
 	must(t, p.host1.PowerOff())
 	cut := time.Now()
 	shell(t, p.host2, fmt.Sprintf("qemu-img create -q -f qcow2 -F raw -b %s %s && qemu-io -c 'write 8k 4k' %[2]s", victim.image(), forger.image()))

@@ -143,7 +143,8 @@ func TestHealthyDiskChanges(t *testing.T) {
 	}
 }
 
-// TestLostPivot changes the disk chains of guests whose host is cut off.
+// TestLostPivot changes the disk chains of guests whose host is cut off. The failover cannot find overlays in another
+// directory, and an administrator accepts the changed backing file.
 func TestLostPivot(t *testing.T) {
 	prereq.Long(t)
 	p := witnessPairIn(t, rack(t, 3, programs(t)...))
@@ -152,6 +153,7 @@ func TestLostPivot(t *testing.T) {
 		p.guests[len(p.guests)-1].define(t, p.host1)
 	}
 	p.form(t)
+	shell(t, p.host1, "mkdir -m 777 "+sharePath("pair")+"/other")
 	p.place(t, p.host1, p.guests...)
 	shell(t, p.host1, snapshotTo("commit", "commit.top")+" && clusvcadm --sync vm:commit && virsh undefine transient && clusvcadm --sync vm:transient")
 	shell(t, p.host1, snapshotTo("unchanged", "unchanged.top")+" && clusvcadm --sync vm:unchanged")
@@ -159,12 +161,14 @@ func TestLostPivot(t *testing.T) {
 	must(t, p.host1.Cut(t.Context(), Cluster))
 	shell(t, p.host1, commitOverlay("commit"))
 	awaitMatch(t, p.host1, "Inquorate", "clustat")
-	shell(t, p.host1, snapshotTo("snapshot", "snapshot.top")+" && "+snapshotTo("transient", "transient.top"))
+	shell(t, p.host1, snapshotTo("snapshot", "other/snapshot.top")+" && "+snapshotTo("transient", "other/transient.top"))
 	time.Sleep(10 * time.Second)
 	p.host1.Signal(syscall.SIGKILL, Named("cmand"))
-	shell(t, p.host1, snapshotTo("unseen", "unseen.top"))
+	shell(t, p.host1, snapshotTo("unseen", "other/unseen.top"))
 	must(t, p.host1.PowerOff())
 	setBMCs(t, true, p.host1)
+	awaitStatus(t, p.host2, "commit.img of disk")
+	shell(t, p.host2, "set -e; clusvcadm -d vm:commit; cmand record restore --moved-disks vm:commit current; clusvcadm -e vm:commit")
 	for _, w := range p.guests {
 		w.awaitWrite(t, witnessDeadline, time.Now(), nil)
 	}
@@ -176,7 +180,7 @@ func TestLostPivot(t *testing.T) {
 	p.wantDamage(t, p.host1, "commit", "commit.img.*commit.top")
 	for _, vm := range []string{"snapshot", "transient", "unseen"} {
 		p.wantDamage(t, p.host1, vm, vm+".top.*"+vm+".img")
-		run(t, p.host1, "ls", sharePath("pair")+"/"+vm+".top", sharePath("pair")+"/"+vm+".img")
+		run(t, p.host1, "ls", sharePath("pair")+"/other/"+vm+".top", sharePath("pair")+"/"+vm+".img")
 	}
 	shell(t, p.host1, "! clustat --check | grep damaged")
 }
