@@ -51,7 +51,7 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 	})
 	restore.Flags = []cli.Flag{
 		&cli.BoolFlag{Name: "forget-disks", Usage: "use the disks in the definition, even if the VM last ran on others"},
-		&cli.BoolFlag{Name: "moved-disks", Usage: "accept replaced devices, and local files in the place of shared disks"},
+		&cli.BoolFlag{Name: "moved-disks", Usage: "accept replaced devices and backing files, a newer overlay, and local files in the place of shared disks"},
 	}
 	dismiss := recordSubcommand("dismiss", "VM", "end this node's alarm about the data of a VM", func(_ *cli.Context, service string) error {
 		dismissed, err := (&damage.Reports{StateDir: p.stateDir}).Dismiss(service)
