@@ -386,6 +386,7 @@ func TestPair(t *testing.T) {
 			"0 cable-out 1; 30 cut 1; " + bootsWithoutDisk + "; 20 restart 2",
 			"0 disk-fails 1; 20 disk-fails 2; 0 stop 1; 10 disk-works 1",                    // the older disk returns first
 			"0 cable-out 1; 20 disk-fails 1; 0 disk-fails 2; 0 cable-in 1; 20 disk-works 2", // likewise, beside the running guest
+			"0 disk-hangs 1; 0 leave 1; 0 cable-out 1; 40 cable-in 1; 20 disk-works 1",      // node 1 leaves as a Primary, so the handshake fails
 			"0 fence-fails 2; 0 disk-hangs 2; 0 cable-out 2; 100 up 1",
 			"0 fence-hangs 2; 0 disk-hangs 2; 0 cable-out 2; 100 up 1",
 		},

@@ -140,7 +140,10 @@ func (k *Keeper) demote(ctx context.Context, r *resource) error {
 	for attempt := 1; err != nil && attempt < 3 && wait.Sleep(ctx, pause) == nil; attempt++ {
 		err = k.admin(ctx, r, "secondary") // udev reads a device after its writer has closed it
 	}
-	k.update(r, func() { r.mark.Promoted = r.mark.Promoted && err != nil })
+	k.update(r, func() {
+		r.mark.Promoted = r.mark.Promoted && err != nil
+		r.mark.Unsettled = r.mark.Unsettled || err != nil // DRBD stops connecting if a leftover Primary meets newer data
+	})
 	return err
 }
 
