@@ -21,12 +21,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	case local.Applied:
 		d.hardStops.noteEvent(e.Event)
 		d.rescanGrown(ctx, e.Event)
-		if b, ok := e.Event.(rgmanager.Broken); ok {
-			d.followCheck(ctx, b)
-		}
-		if i, ok := e.Event.(rgmanager.Impaired); ok && i.Discrepancy.Kind.Replaced() {
-			d.monitor.Recheck(i.Service) // a replaced backing file prevents the failover
-		}
+		d.followFault(ctx, e.Event)
 		if _, routine := e.Event.(rgmanager.LoadSampled); routine {
 			d.statusChanged() // the protection report stays valid
 			break
@@ -176,4 +171,16 @@ func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 	}
 	d.awaitRecord(ctx, t)
 	return d.executor.Execute(ctx, t)
+}
+
+// followFault begins what this node does about a fault of a service, wherever that runs.
+func (d *Daemon) followFault(ctx context.Context, ev rgmanager.Event) {
+	switch ev := ev.(type) {
+	case rgmanager.Broken:
+		d.followCheck(ctx, ev)
+	case rgmanager.Impaired:
+		if ev.Discrepancy.Kind.Replaced() { // a replaced backing file prevents the failover
+			d.monitor.Recheck(ev.Service)
+		}
+	}
 }

@@ -333,6 +333,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 	}
 	uses := x.deviceUses(ctx, a, t.Text)
 	vms, off, err := x.findVMs(ctx, a, c)
+	vmUses := x.vmUses(ctx, a, c, vms)
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
 	var unmanaged []diskuse.VM
@@ -359,6 +360,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 				}
 			}
 		default:
+			noteUses(&seen, vmUses[q.Service])
 			m, reported := vms[svc.Name]
 			if seen.Unasked = off[svc.Name]; err != nil && !reported && !seen.Unasked {
 				seen.Error = err.Error()
@@ -375,9 +377,6 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 				if q.Saved && m.Defined {
 					seen.Saved = x.savedMemory(ctx, *svc, q.Added)
 				}
-			}
-			if !m.Running && x.guard != nil {
-				seen.DeviceUses = x.guard.hostUses(ctx, c, q.Service)
 			}
 			if len(unmanaged) > 0 {
 				seen.DiskUser = x.guard.use.UserAmong(ctx, c, svc, unmanaged)

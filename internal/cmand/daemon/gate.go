@@ -69,7 +69,10 @@ func (x *Executor) checkRestart(ctx context.Context, c *conf.Config, svc *conf.S
 			return err
 		}
 	}
-	return x.checkRecord(ctx, c, svc, here)
+	if err := x.checkRecord(ctx, c, svc, here); err != nil || !here || x.guard == nil {
+		return err
+	}
+	return x.guard.checkImages(ctx, svc.FullName())
 }
 
 // checkRecord is vmrecord.Keeper.CheckRestart with a timeout, after which nothing is refused.

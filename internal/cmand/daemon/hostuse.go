@@ -3,8 +3,11 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"time"
 
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -23,19 +26,48 @@ func hostMounts() diskuse.Mounts {
 	return diskuse.MountsIn(table)
 }
 
-// hostUses returns how this node still writes to the disks of a VM that it does not run. It first flushes its cache,
-// which can hold the writes of a killed QEMU or of a restore.
-func (g *startGuard) hostUses(ctx context.Context, c *conf.Config, service string) (uses []cluster.DeviceUse) {
-	vm := g.use.Of(ctx, c, service)
-	for _, d := range hostMounts().Of(vm) {
-		uses = append(uses, cluster.DeviceUse{Path: d.Path, By: "mounted on " + d.MountedOn + " (umount " + cluster.ShellWord(d.MountedOn) + ")"})
+// hostUses returns how this node still writes to the disks of some VMs that it does not run, by service. It first flushes
+// its cache, which can hold the writes of a killed QEMU or of a restore. A flush that does not end is a passive use.
+func (g *startGuard) hostUses(ctx context.Context, c *conf.Config, services ...string) map[string][]cluster.DeviceUse {
+	mounted, found := hostMounts(), map[string][]cluster.DeviceUse{}
+	for i, uses := range wait.Map(services, len(services), func(service string) (uses []cluster.DeviceUse) {
+		vm := g.use.Of(ctx, c, service)
+		for _, d := range mounted.Of(vm) {
+			uses = append(uses, cluster.DeviceUse{Path: d.Path, By: "mounted on " + d.MountedOn + " (umount " + cluster.ShellWord(d.MountedOn) + ")"})
+		}
+		ctx, cancel := context.WithTimeout(ctx, flushTime)
+		defer cancel()
+		if _, err := wait.Call(ctx, func(context.Context) (error, error) { return vm.FlushCaches(), nil }); err != nil {
+			uses = append(uses, cluster.DeviceUse{Path: "a disk", By: "still being written from the page cache (sync)", Passive: true})
+		}
+		return uses
+	}) {
+		found[services[i]] = uses
 	}
-	ctx, cancel := context.WithTimeout(ctx, flushTime)
-	defer cancel()
-	if _, err := wait.Call(ctx, func(context.Context) (error, error) { return vm.FlushCaches(), nil }); err != nil {
-		uses = append(uses, cluster.DeviceUse{Path: "a disk", By: "still being written from the page cache (sync)"})
+	return found
+}
+
+// vmUses is startGuard.hostUses for the VMs of a search that are not known to run here.
+func (x *Executor) vmUses(ctx context.Context, a rgmanager.Find, c *conf.Config, vms map[string]cluster.VM) map[string][]cluster.DeviceUse {
+	var idle []string
+	for _, q := range a.Services {
+		if name, isVM := strings.CutPrefix(q.Service, "vm:"); isVM && !vms[name].Running {
+			idle = append(idle, q.Service)
+		}
 	}
-	return uses
+	if x.guard == nil || len(idle) == 0 {
+		return nil
+	}
+	return x.guard.hostUses(ctx, c, idle...)
+}
+
+// noteUses adds the uses of a VM's disks to the answer of a search. Unwritten data counts like a guest that may still run,
+// so that a recovery waits for the VM's last node, and for no other.
+func noteUses(seen *rgmanager.FindResult, uses []cluster.DeviceUse) {
+	seen.DeviceUses = uses
+	if i := slices.IndexFunc(uses, func(u cluster.DeviceUse) bool { return u.Passive }); i >= 0 {
+		seen.Error = uses[i].Path + " is " + uses[i].By
+	}
 }
 
 // usedByMember returns why a member's use of a VM's disks forbids its start, or "".
@@ -56,6 +88,6 @@ func (g *startGuard) usedByMember(ctx context.Context, service string) string {
 
 func (g *startGuard) answerHostUses(ctx context.Context, q vmQuestion) {
 	if c, err := g.ActiveConfig(ctx); err == nil {
-		g.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Uses: g.hostUses(ctx, c, q.Service)}})
+		g.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Uses: g.hostUses(ctx, c, q.Service)[q.Service]}})
 	}
 }

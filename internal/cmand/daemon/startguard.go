@@ -139,6 +139,17 @@ func (g *startGuard) checkDisks(ctx context.Context, c *conf.Config, service str
 	return notStarted{errors.New(why)}
 }
 
+// checkImages returns an error if the readiness check finds that this node would refuse a VM's images.
+func (g *startGuard) checkImages(ctx context.Context, service string) error {
+	report, _ := g.health.CheckNow(ctx, health.Question{Services: []string{service}}, findTime) // a failed check refuses nothing
+	for _, p := range report.Problems[service] {
+		if p.Need.Kind == cluster.NeedCurrentDisk {
+			return errors.New(p.Text)
+		}
+	}
+	return nil
+}
+
 // noteDisks adds to the history where a start has departed from the disks in a VM's definition.
 func (g *startGuard) noteDisks(ctx context.Context, service string, r vmrecord.Record) {
 	note := func(what cluster.EntryKind, result cluster.Result, text string) {

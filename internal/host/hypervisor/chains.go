@@ -38,9 +38,7 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 			if !d.Durable() {
 				continue
 			}
-			if _, written := h.chainCheck(live, known).NewestOverlay(d); written != 0 {
-				now.Overlays[d.Image()] = written
-			}
+			_, now.Overlays[d.Image()] = h.chainCheck(live, known).NewestOverlay(d)
 			for _, b := range d.Chain()[1:] {
 				path, files := b.Image(), qemuproc.OpenFiles(pid)
 				recorded := known.Backing[path]

@@ -13,8 +13,9 @@ import (
 
 // libvirt cannot change the error policy of a running guest, so each new QEMU gets domxml.PauseOnErrors.
 
-// pauseOnErrorsThere makes a migration apply the default error policy. libvirt then no longer sends the guest's own XML,
-// so the guard refuses the switchover if a disk has changed before libvirt has locked the domain.
+// pauseOnErrorsThere makes a migration apply the default error policy, because an adopted guest may not restart for years.
+// libvirt then no longer sends the guest's own XML, so the guard refuses the switchover if a disk has changed before
+// libvirt has locked the domain.
 func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM, g *guard, p *libvirt.DomainMigrateParameters) error {
 	texts, err := onDomain(ctx, here, h.limits.ask, m.Name, func(d *libvirt.Domain) (texts struct{ live, next string }, err error) {
 		texts.live, err = d.GetXMLDesc(libvirt.DOMAIN_XML_MIGRATABLE | libvirt.DOMAIN_XML_SECURE)
@@ -23,7 +24,11 @@ func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM,
 		}
 		return texts, err
 	})
-	p.DestXMLSet, p.DestXML = true, domxml.PauseOnErrors(texts.live)
+	pausing := domxml.PauseOnErrors(texts.live)
+	if err != nil || pausing == texts.live {
+		return err
+	}
+	p.DestXMLSet, p.DestXML = true, pausing
 	p.PersistXMLSet, p.PersistXML = m.Defined, domxml.PauseOnErrors(texts.next)
 	g.conditions = append(g.conditions, condition{subject: "the disks", decisive: true, check: func(ctx context.Context) error {
 		live, err := h.liveDefinition(ctx, here, m.Name)
@@ -32,7 +37,7 @@ func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM,
 		}
 		return nil // libvirt reports the end of the guest itself
 	}})
-	return err
+	return nil
 }
 
 // keepErrorPolicy stores the default error policy in the definition, so that a start by another program has it too. After a

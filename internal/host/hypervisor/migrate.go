@@ -134,11 +134,6 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, err
 	}
-	if domxml.PauseOnErrors(checked.live) != checked.live { // an adopted guest may not restart for years
-		if err := h.pauseOnErrorsThere(ctx, here, m, g, params); err != nil {
-			return StillHere, err
-		}
-	}
 	outcome, err := h.transfer(transfer, after, j, t, there, g, m, flags, params)
 	if domain, _ := domxml.Parse(checked.live); err == nil && domain.AgentConnected() {
 		h.thaw(after, there, m.Name, h.limits.monitor) // the target's cmand also does that, if it runs

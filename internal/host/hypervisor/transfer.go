@@ -18,6 +18,9 @@ import (
 // transfer runs a migration that has passed its checks, and returns where the VM is afterwards.
 func (h *Host) transfer(ctx, after context.Context, j *job, t *tunnel, there *conn, g *guard, m cluster.VM,
 	flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (Outcome, error) {
+	if err := h.pauseOnErrorsThere(ctx, j.conn, m, g, params); err != nil {
+		return StillHere, err
+	}
 	s, err := h.beginSwitchover(ctx, j.conn, m.Name)
 	if err != nil {
 		return StillHere, err

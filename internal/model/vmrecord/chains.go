@@ -9,7 +9,8 @@ type Chains struct {
 	Backing map[string]string `json:",omitempty"`
 	// Run identifies the QEMU, the chains and the checkpoints for which the fingerprints were taken.
 	Run string `json:",omitempty"`
-	// Overlays has, by image, the modification time of an overlay that the guest does not use, such as a merged one.
+	// Overlays has, by image, the modification time of an overlay that the guest does not use, or 0. A merged
+	// overlay is usually newer than its base.
 	Overlays map[string]int64 `json:",omitempty"`
 	// Accepted is set from an administrator's Forget until the next run.
 	Accepted bool `json:",omitempty"`

@@ -154,7 +154,10 @@ func Decode(payload []byte) (Record, error) {
 	if err != nil || !decodable(payload) || json.Unmarshal(payload, &r) != nil {
 		return Record{}, errors.New("the VM record is corrupt")
 	}
-	r.Definition = domxml.Portable(r.Definition) // releases before 0.10 store libvirt's own text
+	r.Definition = domxml.Portable(r.Definition)            // releases before 0.10 store libvirt's own text
+	if r.Chains.Overlays == nil && len(r.File.Former) > 0 { // releases before 0.12 note no merged overlays
+		r.Chains.Accepted = true
+	}
 	return r, nil
 }
 

@@ -26,3 +26,15 @@ func TestEncodeRefusesWhatDecodeWouldRefuse(t *testing.T) {
 		t.Errorf("Encode = %v, Decode = %v", err, invalid)
 	}
 }
+
+func TestMergedOverlayOfAnEarlierRelease(t *testing.T) {
+	for payload, want := range map[string]bool{
+		`{"File":{"Former":["/web.snap"]}}`:                                      true,
+		`{"File":{"Former":["/web.snap"]},"Chains":{"Overlays":{"/web.img":0}}}`: false,
+		`{}`: false,
+	} {
+		if r, err := Decode([]byte(payload)); r.Chains.Accepted != want || err != nil {
+			t.Errorf("Decode(%s) has %+v, %v; want Accepted = %v", payload, r.Chains, err, want)
+		}
+	}
+}

@@ -30,7 +30,7 @@ func TestReplacedTemplate(t *testing.T) {
 		guests[name] = p.add(t, writer{name: name, mirrored: true})
 		guests[name].asClone(t, p.host1)
 	}
-	idle := p.add(t, writer{name: "idle", idles: true, mirrored: true})
+	idle := p.add(t, writer{name: "idle", idles: true, mirrored: true, qcow2: true})
 	p.form(t)
 	p.place(t, p.host1, p.guests[:len(guests)]...)
 	shell(t, p.host1, "set -e; cd "+sharePath("pair")+`
@@ -40,11 +40,15 @@ virsh blockcommit committing hda --active --wait
 virsh blockcommit aborted hda --active --wait; virsh blockjob aborted hda --abort
 `+commitOverlay("merged")+`; `+snapshotTo("merged", "merged.top")+`
 clusvcadm --move-disk vm:moved --disk hda --to $PWD/elsewhere.qcow2; echo gone >moved.img
-clusvcadm -e vm:idle; sleep 2; `+snapshotTo("idle", "idle.top")+`; `+commitOverlay("idle")+`
-qemu-img create -q -f qcow2 -F raw -b idle.img idle.left; qemu-io -c 'write 8k 4k' idle.left
+clusvcadm -e vm:idle; `+snapshotTo("idle", "idle.top")+`; clusvcadm -R vm:idle; sleep 3; `+commitOverlay("idle")+`
+[ idle.top -nt idle.img ] || { touch idle.top; virsh suspend idle; virsh resume idle; } # QEMU closes the merged overlay last
 for vm in committing aborted merged moved idle; do clusvcadm --sync vm:$vm; done`)
 	const cause = "replaced.img of disk"
-	awaitScript(t, p.host2, "clustat --check | grep 'vm:replaced cannot restart.*"+cause+"'")
+	awaitScript(t, p.host2, "cmand doctor | tr -s ' \n' ' ' | grep 'vm:replaced cannot restart.*"+cause+"'")
+	for _, request := range []string{"-R", "--dry-run -R", "-r"} {
+		wantFailure(t, p.host1, "clusvcadm "+request+" vm:replaced")
+	}
+	guests["replaced"].continues(t, time.Now(), p.host1)
 
 	must(t, p.host1.PowerOff())
 	cut := time.Now()
