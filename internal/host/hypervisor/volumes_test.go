@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/testing/prereq"
