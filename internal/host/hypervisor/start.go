@@ -303,7 +303,7 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 		return err
 	}
 	if text == "" {
-		return d.Create()
+		return d.CreateWithFlags(0)
 	}
 	if err := createXML(ctx, l, text); err != nil {
 		return err
