@@ -38,6 +38,7 @@ func lostHostEvents() (events []mirrorEvent) {
 		mirrorEvent{name: "alone without the switch and the witness", play: (*mirrorRig).stayAlone},
 		mirrorEvent{name: "missing address", play: (*mirrorRig).loseAddress, restarts: "db", victim: 2},
 		mirrorEvent{name: "boot without the address", play: (*mirrorRig).bootWithoutAddress, restarts: "web db", victim: 2},
+		mirrorEvent{name: "boot without the volume", play: (*mirrorRig).bootWithoutVolume, restarts: "web", victim: 1},
 		mirrorEvent{name: "reboots by hand", play: (*mirrorRig).rebootByHand},
 	)
 }
@@ -254,6 +255,30 @@ func (r *mirrorRig) bootWithoutAddress(t *testing.T) {
 	r.check(t, os.Remove(filepath.Join(r.host1.Logs(), "no-carrier")))
 	r.wantOn(t, r.host1, "web", "db")
 	r.sh(t, r.host1, "ip addr add "+r.cableAddress())
+}
+
+// bootWithoutVolume boots host1 without the volume on which web has written alone. When the address of the cable
+// arrives, DRBD connects, and calls the outdated replica of host2 UpToDate.
+func (r *mirrorRig) bootWithoutVolume(t *testing.T) {
+	r.cutAndContinue(t)
+	r.sh(t, r.host1, "touch /var/log/no-carrier /var/log/no-volume; sync")
+	written, logged := r.endSurvivor(t), len(r.log(r.host1, "cmand.log"))
+	r.link(t, true)
+	r.switchOn(t, r.host1)
+	r.until(t, "host1 misses the volume", func() bool { return strings.Contains(r.log(r.host1, "cmand.log")[logged:], "drbdadm attach failed") })
+	r.sh(t, r.host1, "rm /var/log/no-carrier /var/log/no-volume; ip addr add "+r.cableAddress())
+	r.await(t, r.host2, "drbdadm dstate web | grep UpToDate/Diskless && "+bothReady)
+	r.sleep(10 * time.Second) // for the report of the replicas
+	t.Log(r.sh(t, r.host2, "clusvcadm -d vm:web; clusvcadm -e vm:web -m "+r.host2.FQDN()+" || true"))
+	r.sleep(5 * time.Second)
+	if len(r.acks("web")) != written {
+		t.Fatal("web has written on a stale replica")
+	}
+	r.sh(t, r.host2, `grep 'Failed to start vm:web.*has no disk; run drbdadm attach web there' /var/log/cmand.log; clustat --json -s vm:web | grep '"good_copies": 0'`)
+	r.awaitAlarm(t, r.host2, "vm:web waits for its newest data.*the other node has no disk.*drbdadm primary --force web.*loses")
+	r.sh(t, r.host1, "lvchange -ay vms/web") // cmand attaches it
+	r.await(t, r.host1, "drbdadm dstate web | grep UpToDate/UpToDate")
+	r.await(t, r.host1, "clustat -s vm:web | grep started || clusvcadm -e vm:web")
 }
 
 // rebootByHand reboots host1 as soon as host2 has rejoined. A pause prolongs the resynchronization.

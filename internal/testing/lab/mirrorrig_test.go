@@ -23,7 +23,8 @@ type mirrorRig struct {
 }
 
 // mirrorBoot waits while /var/log/stay-off exists, because the fence agent switches a dead host on again. With
-// /var/log/no-carrier, the direct cable gets no address, as under systemd-networkd.
+// /var/log/no-carrier, the direct cable gets no address, as under systemd-networkd. With /var/log/no-volume, the volume
+// of web stays inactive.
 const mirrorBoot = `while [ -e /var/log/stay-off ]; do sleep 1; done
 export NOTIFY_SOCKET=/run/notify
 dmesg -w >>/var/log/kernel &
@@ -31,6 +32,7 @@ dmesg -w >>/var/log/kernel &
 [ ! -e /var/log/no-carrier ] || ip addr flush dev eth1
 [ ! -s /etc/fstab ] || { modprobe nfsv4; timeout 15 mount -a; }
 vgchange -ay
+[ ! -e /var/log/no-volume ] || lvchange -an vms/web
 /etc/rc.boot libvirtd
 [ ! -e ` + enabledFile + ` ] || /etc/rc.boot cmand
 touch /run/booted
