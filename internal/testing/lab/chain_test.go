@@ -101,3 +101,44 @@ func TestSnapshotOfALostHost(t *testing.T) {
 	p.bringUp(t, p.host1)
 	waits.awaitWrite(t, witnessDeadline, cut, nil) // its history shows that no write is lost
 }
+
+// TestUpgradeOfRecords starts guests whose records come from the previous release, which may lack their newer facts.
+func TestUpgradeOfRecords(t *testing.T) {
+	prereq.Long(t)
+	older, hosts := previousCmand(t), rack(t, 2, programs(t)...)
+	p := witnessPairIn(t, hosts)
+	for _, h := range p.Hosts {
+		p.install(t, h, older)
+	}
+	running := p.add(t, writer{name: "running", driver: "discard='ignore'", mirrored: true})
+	stopped, merged := p.add(t, writer{name: "stopped"}), p.add(t, writer{name: "merged", idles: true, mirrored: true})
+	running.asClone(t, p.host1)
+	stopped.asClone(t, p.host1)
+	p.form(t)
+	p.place(t, p.host1, running, stopped)
+	shell(t, p.host1, "set -e; cd "+sharePath("pair")+"; clusvcadm -e vm:merged; "+snapshotTo("merged", "merged.top")+`
+clusvcadm -R vm:merged; sleep 3; `+commitOverlay("merged")+`; clusvcadm --sync vm:merged
+clusvcadm -d vm:merged; clusvcadm -d vm:stopped; touch merged.top`)
+	upgrade := func(h *Host) {
+		p.install(t, h, "../../../bin/cmand")
+		p.endUnit(t, h)
+		p.startUnit(t, h)
+		p.awaitWhole(t)
+	}
+
+	upgrade(p.host1)
+	shell(t, p.host1, "virsh start stopped && virsh destroy stopped")
+	p.place(t, p.host2, running)
+	upgrade(p.host2)
+	running.continues(t, time.Now(), p.host2)
+	since := time.Now()
+	for _, w := range []writer{stopped, merged} {
+		shell(t, p.host2, "clusvcadm -e vm:"+w.name+" -m "+p.host2.ClusterName())
+		w.awaitWrite(t, vmDeadline, since, p.host2)
+	}
+	must(t, p.host2.PowerOff())
+	cut := time.Now()
+	for _, w := range p.guests {
+		w.awaitWrite(t, witnessDeadline, cut, p.host1)
+	}
+}
