@@ -55,6 +55,7 @@ func TestLongStop(t *testing.T) {
 		action     wire.Action
 		from       cluster.NodeID // the requesting node; 0 means the second
 		event      func(*daemontest.Cluster)
+		adds       bool // whether a VM is added meanwhile
 		ends       time.Duration
 		destroys   bool // whether the answer must say so
 	}{
@@ -69,6 +70,7 @@ func TestLongStop(t *testing.T) {
 			c.Node(2).Shutdown()
 			c.Node(3).Shutdown()
 		}},
+		"a VM is added":         {action: disable, ends: updateTime, adds: true},
 		"loss of quorum":        {action: disable, event: func(c *daemontest.Cluster) { c.Net.Part(map[cluster.NodeID]int{1: 1}) }, ends: later},
 		"recovery lacks a slot": {action: disable, event: func(c *daemontest.Cluster) { c.World.Kill("b") }, ends: bounded, destroys: true},
 		"force-off": {action: disable, ends: later, event: func(c *daemontest.Cluster) {
@@ -85,6 +87,10 @@ func TestLongStop(t *testing.T) {
 					answer, _ := cl.Node(cmp.Or(c.from, 2)).Act(t.Context(), c.action)
 					answered <- answer
 				}()
+				if c.adds {
+					cl.Pass(time.Minute)
+					addsVM(t, cl)
+				}
 				if c.event != nil {
 					cl.Pass(later)
 					c.event(cl)
@@ -113,6 +119,23 @@ func TestLongStop(t *testing.T) {
 	}
 }
 
+// addsVM adds a VM to cluster.conf, and requires that it starts.
+func addsVM(t *testing.T, c *daemontest.Cluster) {
+	c.World.Define("c", 1)
+	text := strings.NewReplacer(`config_version="1"`, `config_version="2"`, "</rm>", `<vm name="c"/></rm>`).Replace(updatingConfig(">"))
+	a, err := c.Node(2).Update(t.Context(), "cluster.conf", []byte(text))
+	c.Pass(time.Minute)
+	if on, _ := c.World.Running("c"); len(on) != 1 {
+		t.Errorf("after the update (%+v, %v), the added VM runs on %v; want one node", a, err, on)
+	}
+}
+
+func updatingConfig(attributes string) string {
+	text := config(3, 1, `<failoverdomains><failoverdomain name="d"><failoverdomainnode name="node1"/></failoverdomain></failoverdomains>`+
+		`<vm name="a" domain="d"`+attributes+`</vm><vm name="b" domain="d"/>`)
+	return strings.Replace(text, "<rm>", `<rm max_stops="1">`, 1)
+}
+
 // startUpdating returns three nodes that stop one service at a time. The first runs vm:a and vm:b.
 func startUpdating(t *testing.T, attributes string) *daemontest.Cluster {
 	c := daemontest.New(t, 2)
@@ -124,11 +147,9 @@ func startUpdating(t *testing.T, attributes string) *daemontest.Cluster {
 	if attributes == "" {
 		attributes = ">"
 	}
-	text := config(3, 1, `<failoverdomains><failoverdomain name="d"><failoverdomainnode name="node1"/></failoverdomain></failoverdomains>`+
-		`<vm name="a" domain="d"`+attributes+`</vm><vm name="b" domain="d"/>`)
 	c.World.Define("a", 1)
 	c.World.Define("b", 1)
-	c.Write(strings.Replace(text, "<rm>", `<rm max_stops="1">`, 1), 1, 2, 3)
+	c.Write(updatingConfig(attributes), 1, 2, 3)
 	c.Start(1, 2, 3)
 	c.Pass(30 * time.Second)
 	return c

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 const (
@@ -18,10 +19,22 @@ const (
 // probe starts the manager's latest query of which services this node runs, once no task remains that could
 // start or stop a service.
 func (c *Core) probe() {
-	idle := !slices.ContainsFunc(slices.Collect(maps.Keys(c.work)), func(key string) bool { return key != configKey && key != unfenceKey })
-	if t := c.probing; t != nil && !t.begun && idle {
+	awaited := func(key string) bool {
+		return key != configKey && key != unfenceKey && !(c.probesBesideStops() && onlyStopsGuest(c.work[key]))
+	}
+	if t := c.probing; t != nil && !t.begun && !slices.ContainsFunc(slices.Collect(maps.Keys(c.work)), awaited) {
 		c.start(t)
 	}
+}
+
+func (c *Core) probesBesideStops() bool {
+	return c.probing != nil && c.probing.Action.(rgmanager.Probe).BesideStops
+}
+
+// onlyStopsGuest reports whether the queue of a service has nothing but the requested stop of a VM.
+func onlyStopsGuest(tasks []*Task) bool {
+	stop, ok := tasks[0].Action.(rgmanager.Stop)
+	return ok && len(tasks) == 1 && stop.Requested && !cluster.IsTree(stop.Service)
 }
 
 // orderProbe replaces the probe. One that follows an answer without libvirtd continues the wait for that libvirtd.

@@ -40,11 +40,12 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 	return about
 }
 
-// StopsMayWait reports whether this node's requested stops may outlast their timeout. A probe waits for them, and
-// the cluster for the probe.
+// StopsMayWait reports whether this node's requested stops may outlast their timeout. Most probes wait for them, and
+// the cluster for those.
 func (c *Core) StopsMayWait() bool {
 	m := c.replica.Manager()
-	return m != nil && !c.leaving && c.probing == nil && !m.AwaitsStops(c.local)
+	delaysProbe := c.probing != nil && !c.probesBesideStops()
+	return m != nil && !c.leaving && !delaysProbe && !m.AwaitsStops(c.local)
 }
 
 // queueStop queues a stop. A hard one does not wait for the current task of its service.

@@ -280,11 +280,12 @@ func (c *Core) next(t *Task) {
 	if t.key == "" || len(tasks) == 0 || tasks[0] != t {
 		return
 	}
-	if c.work[t.key] = tasks[1:]; len(tasks) > 1 {
+	c.work[t.key] = tasks[1:]
+	if len(tasks) > 1 {
 		c.start(tasks[1])
-		return
+	} else {
+		delete(c.work, t.key)
 	}
-	delete(c.work, t.key)
 	c.probe()
 }
 

@@ -28,6 +28,8 @@ type (
 		VMsOptional bool `json:",omitempty"`
 		// ByProcess asks for Probed.OffVMs in that case. The node sets it when libvirtd has been silent for a while.
 		ByProcess bool `json:",omitempty"`
+		// BesideStops lets the node answer while it stops VMs on request.
+		BesideStops bool `json:",omitempty"`
 	}
 
 	// Find asks a node which of the listed services it runs. All such queries that one event causes for a

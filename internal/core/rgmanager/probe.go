@@ -8,13 +8,29 @@ import (
 )
 
 // probe asks a node which services it runs. A joining node gets no work until it has answered.
-func (m *Manager) probe(id cluster.NodeID) {
+func (m *Manager) probe(id cluster.NodeID) { m.do(m.nextProbe(id)) }
+
+// probeBesideStops is probe for a node that is known to be doing its stops. A requested stop of a VM can take half an
+// hour, so the answer does not wait for it, and does not count for that VM.
+func (m *Manager) probeBesideStops(id cluster.NodeID) {
+	a := m.nextProbe(id)
+	a.BesideStops = m.protocol >= featureLongStops && !m.node(id).VMsUnknown
+	m.do(a)
+	for _, s := range m.order {
+		stops := s.Job != nil && s.Job.Node == id && (s.Job.Phase == stopping || s.Job.Phase == cleaning)
+		if a.BesideStops && stops && s.conf.VM != nil {
+			s.LastOp = m.nextOp()
+		}
+	}
+}
+
+func (m *Manager) nextProbe(id cluster.NodeID) Probe {
 	n := m.node(id)
 	if n.State == dormant {
 		m.setNodeState(id, joining)
 	}
 	n.Probe = m.nextOp()
-	m.do(Probe{Op: n.Probe, On: id, VMsOptional: m.vmsOptional(n)})
+	return Probe{Op: n.Probe, On: id, VMsOptional: m.vmsOptional(n)}
 }
 
 // vmsOptional reports whether a node may answer its Probe without the state of its VMs, if libvirtd does not

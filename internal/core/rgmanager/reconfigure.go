@@ -68,7 +68,7 @@ func (m *Manager) reconfigure(text string) {
 		}
 	}
 	for _, id := range m.ready() {
-		m.probe(id)
+		m.probeBesideStops(id)
 	}
 	for _, id := range m.answering() {
 		switch was := old.NodeByID(id); {

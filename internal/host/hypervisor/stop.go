@@ -189,9 +189,10 @@ func withShutdownLimit(ctx context.Context, c *conn, name string, limit time.Dur
 	timer := time.AfterFunc(limit, func() { expire(timedOut(time.Since(began))) })
 	go func() {
 		defer timer.Stop()
+		domain, _ := query(ctx, c, name+"/acpi", withDomain(name, liveDomain)) // after an error, it does not lack ACPI
 		for written := int64(0); ctx.Err() == nil; wait.Sleep(ctx, c.limits.button) {
 			stats, err := query(ctx, c.monitor, name, withDomain(name, func(d *libvirt.Domain) (*libvirt.DomainBlockStats, error) { return d.BlockStats("") }))
-			if err == nil && stats.WrReq != written && mayWait() {
+			if err == nil && stats.WrReq != written && !domain.LacksACPI() && mayWait() {
 				written = stats.WrReq
 				timer.Reset(limit)
 			}
