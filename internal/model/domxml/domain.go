@@ -113,6 +113,7 @@ type typed struct {
 
 type diskDriver struct {
 	typed
+	Cache       string `xml:"cache,attr"`
 	ErrorPolicy string `xml:"error_policy,attr"`
 }
 

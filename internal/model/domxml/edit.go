@@ -1,6 +1,7 @@
 package domxml
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -134,6 +135,9 @@ func (d *Document) reparse() { d.Domain, _ = Parse(d.String()) }
 // PauseOnErrors returns a definition in which an I/O error pauses the guest, unless a disk has its own error_policy. A
 // guest must see the errors of a disk that it shares, or whose SCSI commands it sends itself. Invalid XML is returned
 // unchanged.
+//
+// After one failed flush of the host's page cache, QEMU fails every later one, so the guest could never resume. A block
+// device without a cache mode therefore bypasses that cache. A file does not, because its file system may refuse that.
 func PauseOnErrors(definition string) string {
 	d, err := Open(definition)
 	if err != nil || d.Type != "kvm" && d.Type != "qemu" {
@@ -141,7 +145,15 @@ func PauseOnErrors(definition string) string {
 	}
 	for i, disk := range d.Disks {
 		exempt := bool(disk.Shareable) || disk.Device == "lun" || disk.Image() == ""
-		if disk.Writable() && disk.Driver.ErrorPolicy == "" && !exempt {
+		if !disk.Writable() || exempt || cmp.Or(disk.Driver.ErrorPolicy, "stop") != "stop" {
+			continue
+		}
+		isDevice := disk.Source.Dev != "" || strings.HasPrefix(disk.Source.Volume, "unit:")
+		bypassesCache := isDevice && disk.Driver.Cache == ""
+		if bypassesCache {
+			child(d.disk(i), "driver").CreateAttr("cache", "none")
+		}
+		if bypassesCache || disk.Driver.ErrorPolicy == "" {
 			child(d.disk(i), "driver").CreateAttr("error_policy", "stop")
 			definition = d.String()
 		}

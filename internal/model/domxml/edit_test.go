@@ -78,3 +78,21 @@ func TestPauseOnErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestPausedDeviceBypassesTheCache(t *testing.T) {
+	const device = "<source dev='/dev/a'/>"
+	for disk, want := range map[string]string{
+		device: "none",
+		"<source pool='san' volume='unit:0:0:1'/>":   "none",
+		"<driver error_policy='stop'/>" + device:     "none",
+		"<driver error_policy='report'/>" + device:   "",
+		"<driver cache='writeback'/>" + device:       "writeback",
+		"<source file='/a'/>":                        "",
+		"<source pool='images' volume='web.qcow2'/>": "",
+	} {
+		after := PauseOnErrors("<domain type='kvm'><devices><disk>" + disk + "</disk></devices></domain>")
+		if d, err := Parse(after); err != nil || d.Disks[0].Driver.Cache != want || PauseOnErrors(after) != after {
+			t.Errorf("%s becomes %s, %v; want the cache mode %q", disk, after, err, want)
+		}
+	}
+}
