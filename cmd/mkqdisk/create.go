@@ -33,7 +33,7 @@ func (c command) create(path, label string) error {
 	text, _ := conf.ReadFile("/etc/cluster/cluster.conf") // a new cluster has none
 	users := overwrite.Users{VMs: startguard.Guard{StateDir: "/var/lib/cmand"}.Managed(), Services: conf.StorageUsesOf(text)}
 	if err := users.CheckUnused(path); err != nil {
-		return err
+		return fmt.Errorf("%w; choose an unused device", err)
 	}
 	device, err := qdisk.Open(path, os.O_RDWR|os.O_EXCL)
 	if err != nil {

@@ -139,11 +139,20 @@ func (g *startGuard) checkDisks(ctx context.Context, c *conf.Config, service str
 	return notStarted{errors.New(why)}
 }
 
-// checkImages returns an error if the readiness check finds that this node would refuse a VM's images.
+// checkImages returns an error if a member has reported a mount of a VM's disk, or if this node would refuse its images.
 func (g *startGuard) checkImages(ctx context.Context, service string) error {
+	mount := ""
+	g.query(ctx, func() {
+		if m := g.core.Manager(); m != nil {
+			mount = m.MountObstacle(service, g.self)
+		}
+	})
+	if mount != "" {
+		return errors.New(mount)
+	}
 	report, _ := g.health.CheckNow(ctx, health.Question{Services: []string{service}}, findTime) // a failed check refuses nothing
 	for _, p := range report.Problems[service] {
-		if p.Need.Kind == cluster.NeedCurrentDisk {
+		if p.Need.Kind == cluster.NeedCurrentDisk && p.Severity == cluster.Blocker { // a newer overlay may be the running guest's
 			return errors.New(p.Text)
 		}
 	}

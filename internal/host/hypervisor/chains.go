@@ -23,22 +23,21 @@ func (h *Host) chainCheck(domain *domxml.Domain, recorded vmrecord.Chains) readi
 
 // followChains sets the Chains of a VM that runs here. A fingerprint is taken again only when the guest itself may have
 // changed the file, as with a commit, and only from the file that it has open.
-func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, local *vmrecord.Local, known vmrecord.Chains) {
+func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, local *vmrecord.Local, base vmrecord.Record) {
 	ctx, cancel := withLimit(ctx, chainTime)
 	defer cancel()
-	pid := h.run(c, live.Name).QEMU
-	run := fmt.Sprint(pid, local.Checkpoints)
-	for _, d := range local.Disks {
-		run += fmt.Sprint(d.Source, d.Backing)
-	}
-	run = vmrecord.Hash([]byte(run))
+	pid, known, running := h.run(c, live.Name).QEMU, base.Chains, local.Record
 	now, err := onStorage(ctx, h, "chains of "+live.Name, func() (vmrecord.Chains, error) {
 		now := vmrecord.Chains{Backing: map[string]string{}, Overlays: map[string]int64{}}
 		for _, d := range live.Disks {
 			if !d.Durable() {
 				continue
 			}
-			_, now.Overlays[d.Image()] = h.chainCheck(live, known).NewestOverlay(d)
+			overlay, written := h.chainCheck(live, known).NewestOverlay(d)
+			if noted, seen := known.Overlays[d.Image()]; seen && (overlay == "" || noted > written) {
+				written = noted
+			}
+			now.Overlays[d.Image()] = written
 			for _, b := range d.Chain()[1:] {
 				path, files := b.Image(), qemuproc.OpenFiles(pid)
 				recorded := known.Backing[path]
@@ -46,11 +45,11 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 				case files.Writes(diskuse.Resolve(path)):
 					recorded = ""
 				case verdict == qemuproc.Other, verdict == qemuproc.NoPath:
-				case recorded == "" || run != known.Run:
+				case recorded == "", pid != known.QEMU, running.MayHaveWritten(path, base):
 					recorded = readiness.Fingerprint(path)
 				}
 				if recorded != "" {
-					now.Backing[path], now.Run = recorded, run
+					now.Backing[path], now.QEMU = recorded, pid
 				}
 			}
 		}

@@ -66,7 +66,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 				return local, err
 			}
 		} else {
-			h.followChains(ctx, c, &live.Domain, &local, base.Chains)
+			h.followChains(ctx, c, &live.Domain, &local, base)
 		}
 		nvram, tpm := nvramPath(live.Domain, svc.Name), tpmPath(live.Domain, local.UUID)
 		if !local.Exists && local.OtherName != "" { // the files belong to the domain named OtherName

@@ -35,14 +35,14 @@ func (c ChainCheck) Disk(d domxml.Disk) error {
 	if err := c.backing(d); err != nil {
 		return err
 	}
-	if overlay, written := c.NewestOverlay(d); written > c.Recorded.Overlays[d.Image()] {
+	if overlay, written := c.NewestOverlay(d); overlay != "" && written > c.Recorded.Overlays[d.Image()] {
 		return vmrecord.NewerOverlay{Image: d.Image(), Overlay: overlay}
 	}
 	return nil
 }
 
 // NewestOverlay returns the qcow2 file beside a disk that has it as its backing file, holds data, and was written last
-// and after the disk. The time is in Unix nanoseconds on the storage's clock, or 0 if there is none.
+// and after the disk. The time is in Unix nanoseconds on the storage's clock. Without an overlay, it is at most that of the disk.
 //
 // The disk of a guest never counts, because a guest can write any header to a raw image. Of the other files, only those
 // count that are named like an overlay, because this node cannot know the unmanaged guests of other hosts.
@@ -62,14 +62,14 @@ func (c ChainCheck) NewestOverlay(d domxml.Disk) (overlay string, written int64)
 		return "", 0
 	}
 	managed, real := c.Managed(), diskuse.Resolve(filepath.Clean(dir))
-	disks, base := c.disksOf(managed), statFile(image)
+	disks, written := c.disksOf(managed), statFile(image).modified
 	for _, e := range entries {
 		path := filepath.Join(real, e.Name())
 		if disks[path] {
 			continue
 		}
 		found := statFile(path)
-		if found.modified <= max(base.modified, written) {
+		if found.modified <= written {
 			continue
 		}
 		header, _ := ReadQcow2(path)

@@ -37,6 +37,7 @@ func TestChainCheck(t *testing.T) {
 		"with a name used before":  {running: snapshot, stopped: "rm web.snap; " + snapshot, want: overlay},
 		"empty overlay":            {stopped: "over web.snap web.qcow2"},
 		"merged while running":     {running: snapshot},
+		"merged, and restored":     {running: snapshot + "write web.qcow2", stopped: "touch -d yesterday web.qcow2"},
 		"merged offline":           {stopped: snapshot + "qemu-img commit -q web.snap"},
 		"merged offline, and kept": {stopped: snapshot + "sleep 0.02; qemu-img commit -q -d web.snap"},
 		"backup":                   {stopped: "cp web.qcow2 web.full.qcow2; over web.inc.qcow2 web.full.qcow2; write web.inc.qcow2"},

@@ -26,7 +26,7 @@ func TestReplacedTemplate(t *testing.T) {
 	prereq.Long(t)
 	p := witnessPairIn(t, rack(t, 2, programs(t)...))
 	guests := map[string]writer{}
-	for _, name := range []string{"replaced", "copied", "committing", "aborted", "merged", "moved"} {
+	for _, name := range []string{"replaced", "overwritten", "copied", "committing", "aborted", "merged", "moved"} {
 		guests[name] = p.add(t, writer{name: name, mirrored: true})
 		guests[name].asClone(t, p.host1)
 	}
@@ -35,6 +35,7 @@ func TestReplacedTemplate(t *testing.T) {
 	p.place(t, p.host1, p.guests[:len(guests)]...)
 	shell(t, p.host1, "set -e; cd "+sharePath("pair")+`
 cp replaced.img new; echo newer | dd of=new seek=100 conv=notrunc status=none; mv replaced.img old; mv new replaced.img
+echo newer | dd of=overwritten.img seek=100 conv=notrunc status=none; `+snapshotTo("overwritten", "overwritten.top")+`
 cp copied.img new; mv new copied.img
 virsh blockcommit committing hda --active --wait
 virsh blockcommit aborted hda --active --wait; virsh blockjob aborted hda --abort
@@ -42,7 +43,7 @@ virsh blockcommit aborted hda --active --wait; virsh blockjob aborted hda --abor
 clusvcadm --move-disk vm:moved --disk hda --to $PWD/elsewhere.qcow2; echo gone >moved.img
 clusvcadm -e vm:idle; `+snapshotTo("idle", "idle.top")+`; clusvcadm -R vm:idle; sleep 3; `+commitOverlay("idle")+`
 [ idle.top -nt idle.img ] || { touch idle.top; virsh suspend idle; virsh resume idle; } # QEMU closes the merged overlay last
-for vm in committing aborted merged moved idle; do clusvcadm --sync vm:$vm; done`)
+for vm in overwritten committing aborted merged moved idle; do clusvcadm --sync vm:$vm; done`)
 	const cause = "replaced.img of disk"
 	awaitScript(t, p.host2, "cmand doctor | tr -s ' \n' ' ' | grep 'vm:replaced cannot restart.*"+cause+"'")
 	for _, request := range []string{"-R", "--dry-run -R", "-r"} {
@@ -52,10 +53,11 @@ for vm in committing aborted merged moved idle; do clusvcadm --sync vm:$vm; done
 
 	must(t, p.host1.PowerOff())
 	cut := time.Now()
-	for _, w := range append(p.guests[1:len(guests):len(guests)], idle) {
+	for _, w := range append(p.guests[2:len(guests):len(guests)], idle) {
 		w.awaitWrite(t, witnessDeadline, cut, p.host2)
 	}
 	awaitStatus(t, p.host2, "put the former file back")
+	awaitStatus(t, p.host2, "overwritten.img of disk")
 	wantFailure(t, p.host2, "clusvcadm -d vm:replaced && cmand record show vm:replaced current | virsh create /dev/stdin", cause)
 	wantFailure(t, p.host2, "clusvcadm -e vm:replaced")
 	if n := len(p.host2.Processes(QEMU("replaced"))); n > 0 {

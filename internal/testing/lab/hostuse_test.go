@@ -19,10 +19,10 @@ func (p *toolPair) holdOpen(t *testing.T, lun string) {
 	}
 }
 
-// TestHostCache has a guest with libvirt's default cache mode, whose boots count what the one before has written.
+// TestHostCache has a guest that uses the host's cache, and whose boots count what the one before has written.
 func TestHostCache(t *testing.T) {
 	p := newToolPair(t, 2)
-	shell(t, p.host1, `sed "s/ cache='none'//" /root/web.xml | virsh define /dev/stdin`)
+	shell(t, p.host1, `sed "s/cache='none'/cache='writeback'/" /root/web.xml | virsh define /dev/stdin`)
 	p.holdOpen(t, "web")
 	p.form(t)
 	on := func(h *Host) string { return " -m " + h.ClusterName() }
@@ -93,6 +93,7 @@ func TestMountedDisk(t *testing.T) {
 			shell(t, p.host2, "mount -o remount,rw /mnt")
 			awaitScript(t, p.host1, "clustat --check | grep 'vm:web cannot restart.*"+cause+"'")
 			wantFailure(t, p.host1, "clusvcadm -r vm:web")
+			wantFailure(t, p.host1, "clusvcadm -R vm:web", cause)
 			shell(t, p.host2, "umount /mnt")
 			awaitScript(t, p.host1, "! clustat --check | grep vm:web")
 			p.wantOnlyOn(t, "web", p.host1, boots)
