@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"time"
+
+	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/qemuproc"
@@ -21,12 +24,26 @@ func (h *Host) chainCheck(domain *domxml.Domain, recorded vmrecord.Chains) readi
 	return readiness.ChainCheck{Domain: domain, Recorded: recorded, Managed: startguard.Guard{StateDir: h.stateDir}.Managed}
 }
 
+// watchCommits notes each commit that ends early. It has written to a backing file, but leaves the chain as it was.
+func (h *Host) watchCommits(c *link) {
+	id, err := c.DomainEventBlockJob2Register(nil, func(_ *libvirt.Connect, d *libvirt.Domain, e *libvirt.DomainEventBlockJob) {
+		early := e.Status == libvirt.DOMAIN_BLOCK_JOB_CANCELED || e.Status == libvirt.DOMAIN_BLOCK_JOB_FAILED
+		if name, err := d.GetName(); err == nil && early && blockJobs[e.Type] == "commit" {
+			h.uncommitted.Store(name, time.Now())
+		}
+	})
+	if err == nil { // drivers other than QEMU's have no such event
+		c.events = append(c.events, id)
+	}
+}
+
 // followChains sets the Chains of a VM that runs here. A fingerprint is taken again only when the guest itself may have
 // changed the file, as with a commit, and only from the file that it has open.
 func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, local *vmrecord.Local, base vmrecord.Record) {
 	ctx, cancel := withLimit(ctx, chainTime)
 	defer cancel()
 	pid, known, running := h.run(c, live.Name).QEMU, base.Chains, local.Record
+	abortedAt, aborted := h.uncommitted.Load(live.Name)
 	now, err := onStorage(ctx, h, "chains of "+live.Name, func() (vmrecord.Chains, error) {
 		now := vmrecord.Chains{Backing: map[string]string{}, Overlays: map[string]int64{}}
 		for _, d := range live.Disks {
@@ -45,7 +62,7 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 				case files.Writes(diskuse.Resolve(path)):
 					recorded = ""
 				case verdict == qemuproc.Other, verdict == qemuproc.NoPath:
-				case recorded == "", pid != known.QEMU, running.MayHaveWritten(path, base):
+				case recorded == "", pid != known.QEMU, aborted, running.MayHaveWritten(path, base):
 					recorded = readiness.Fingerprint(path)
 				}
 				if recorded != "" {
@@ -57,6 +74,8 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 	})
 	if err != nil {
 		now, local.Unexamined = known, true
+	} else if aborted && maps.Equal(now.Backing, known.Backing) {
+		h.uncommitted.CompareAndDelete(live.Name, abortedAt)
 	}
 	local.Chains = now
 }

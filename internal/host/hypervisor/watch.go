@@ -100,6 +100,7 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 		}
 		c.events = append(c.events, id)
 		h.watchDiskErrors(c)
+		h.watchCommits(c)
 		return none, nil
 	})
 	if err != nil {
