@@ -17,6 +17,10 @@ import (
 // libvirt then no longer sends the guest's own XML, so the guard refuses the switchover if a disk has changed before
 // libvirt has locked the domain.
 func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM, g *guard, p *libvirt.DomainMigrateParameters) error {
+	before, err := h.liveDefinition(ctx, here, m.Name) // the migratable XML has hot-plugged disks in another order
+	if err != nil {
+		return err
+	}
 	texts, err := onDomain(ctx, here, h.limits.ask, m.Name, func(d *libvirt.Domain) (texts struct{ live, next string }, err error) {
 		texts.live, err = d.GetXMLDesc(libvirt.DOMAIN_XML_MIGRATABLE | libvirt.DOMAIN_XML_SECURE)
 		if err == nil && m.Defined {
@@ -32,7 +36,7 @@ func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM,
 	p.PersistXMLSet, p.PersistXML = m.Defined, domxml.PauseOnErrors(texts.next)
 	g.conditions = append(g.conditions, condition{subject: "the disks", decisive: true, check: func(ctx context.Context) error {
 		live, err := h.liveDefinition(ctx, here, m.Name)
-		if err == nil && !slices.Equal(domxml.DisksOf(live), domxml.DisksOf(texts.live)) {
+		if err == nil && !slices.Equal(domxml.DisksOf(live), domxml.DisksOf(before)) {
 			return errors.New("a disk of the guest has changed")
 		}
 		return nil // libvirt reports the end of the guest itself
