@@ -288,6 +288,11 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 		return err
 	}
 	defer d.Free()
+	if from.xml != "" { // libvirt may have added a UUID and MAC addresses
+		if from.xml, err = persistentXML(d); err != nil {
+			return err
+		}
+	}
 	// The domain is defined first, so that an administrator can edit it if startXML rejects its disks.
 	text, err := h.startXML(l, name, from)
 	if err != nil {
