@@ -289,7 +289,8 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 	}
 	defer d.Free()
 	if from.xml != "" { // libvirt may have added a UUID and MAC addresses
-		if from.xml, err = persistentXML(d); err != nil {
+		from.xml, err = persistentXML(d)
+		if err != nil {
 			return err
 		}
 	}
