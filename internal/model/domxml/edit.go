@@ -113,20 +113,18 @@ func (d *Document) ReplaceImage(i int, element string) error {
 	})
 }
 
-// UseDevices replaces pool volumes with block devices, and reports whether it replaced any. devices maps
+// UseDevices replaces pool volumes with block devices. devices maps
 // "volume:POOL/VOLUME", as Disk.Image returns it, to the volume's device path.
-func (d *Document) UseDevices(devices map[string]string) (changed bool) {
+func (d *Document) UseDevices(devices map[string]string) {
 	for _, e := range d.root.FindElements("//*[@type='volume']/source") {
 		if path := devices[VolumePrefix+e.SelectAttrValue("pool", "")+"/"+e.SelectAttrValue("volume", "")]; path != "" {
 			e.Parent().CreateAttr("type", "block")
 			e.RemoveAttr("pool")
 			e.RemoveAttr("volume")
 			e.CreateAttr("dev", path)
-			changed = true
 		}
 	}
 	d.reparse()
-	return changed
 }
 
 // reparse updates Domain after an edit. That cannot fail, because the XML was valid before.
