@@ -8,7 +8,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-func TestSameCPU(t *testing.T) {
+func vmOnFirstOfThree(t *testing.T) *Manager {
+	t.Helper()
 	m, err := New(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>
 <clusternode name="n2" nodeid="2"/><clusternode name="n3" nodeid="3"/></clusternodes><rm><vm name="a"/></rm></cluster>`)
 	if err != nil {
@@ -19,6 +20,11 @@ func TestSameCPU(t *testing.T) {
 		st.Members = append(st.Members, cluster.Member{ID: id + 1, Online: true, Manager: true})
 	}
 	m.LoadState(st)
+	return m
+}
+
+func TestSameCPU(t *testing.T) {
+	m := vmOnFirstOfThree(t)
 	report := func(cpus ...string) {
 		for i, cpu := range cpus {
 			m.healthChanged(HealthChanged{cluster.NodeID(i + 1), cluster.NodeHealth{CPU: cpu, Passthrough: []string{"vm:a"}}})
@@ -52,16 +58,7 @@ func TestLackingFeatureIsForetold(t *testing.T) {
 		{"an unknown CPU", NewestProtocol, cluster.NodeHealth{}, false},
 		{"a member with release 0.11", 18, cluster.NodeHealth{CPU: "epyc", Features: []string{"avx"}}, false},
 	} {
-		m, err := New(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>
-<clusternode name="n2" nodeid="2"/><clusternode name="n3" nodeid="3"/></clusternodes><rm><vm name="a"/></rm></cluster>`)
-		if err != nil {
-			t.Fatal(err)
-		}
-		st := cluster.Status{Quorate: true, Services: []cluster.Service{{Name: "vm:a", State: cluster.Started, Owner: 1}}}
-		for id := range cluster.NodeID(3) {
-			st.Members = append(st.Members, cluster.Member{ID: id + 1, Online: true, Manager: true})
-		}
-		m.LoadState(st)
+		m := vmOnFirstOfThree(t)
 		m.node(1).Incarnation = 1
 		m.healthChanged(HealthChanged{1, cluster.NodeHealth{CPU: "xeon", Features: []string{"avx", "rtm"}, Passthrough: []string{"vm:a"}}})
 		m.speak(c.protocol)
