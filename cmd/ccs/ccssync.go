@@ -57,6 +57,7 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 	if getopt.Overridden(getopt.Parse(args, syncLetters), "").Refused(c.stderr, "ccs_sync") {
 		return 1
 	}
+	getopt.Changing(c.stdout)
 	if err := c.copyFile(ctx, file, nodes, given['i']); err != nil {
 		fmt.Fprintf(c.stderr, "ccs_sync: %v\n", err)
 		return 1

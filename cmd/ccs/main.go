@@ -31,12 +31,12 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	home, _ := os.UserHomeDir() // only -b needs the home directory
-	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), typed: getopt.Typed(stderr), scripted: !getopt.Attended(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.AgentDir, runDir: filepath.Dir(wire.Socket)}
+	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), typed: getopt.Typed(stderr), scripted: !getopt.Attended(stderr), stdout: getopt.Checked(stdout), stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.AgentDir, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
-		return getopt.Run(&syncHelp, args, stdout, stderr, func(ctx context.Context, args []string) int { return c.runSync(ctx, args[1:]) })
+		return getopt.Run(&syncHelp, args, c.stdout, stderr, func(ctx context.Context, args []string) int { return c.runSync(ctx, args[1:]) })
 	}
-	return getopt.Run(nil, args, stdout, stderr, func(ctx context.Context, args []string) int { return c.run(ctx, args[1:]) })
+	return getopt.Run(nil, args, c.stdout, stderr, func(ctx context.Context, args []string) int { return c.run(ctx, args[1:]) })
 }
 
 // command is one run of ccs.
@@ -101,6 +101,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 		case c.q.misuses(a.name):
 			err = misused
 		default:
+			if !a.onlyPrints() && !c.q.has("dry-run") {
+				getopt.Changing(c.stdout)
+			}
 			err = a.do(c, ctx, c.q.asked[a.name])
 		}
 	}

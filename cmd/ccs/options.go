@@ -29,6 +29,10 @@ type action struct {
 	do   func(c *command, ctx context.Context, arg string) error
 }
 
+func (a action) onlyPrints() bool {
+	return strings.HasPrefix(a.name, "ls") || strings.HasPrefix(a.name, "get") || slices.Contains([]string{"listdomains", "checkconf", "status"}, a.name)
+}
+
 // actions lists the actions in execution order. The order on the command line does not matter
 // (docs/dev/rhcs/ccs.md, "Invocation").
 var actions = []action{

@@ -27,3 +27,11 @@ func TestHelpCoversEveryOption(t *testing.T) {
 		}
 	}
 }
+
+func TestLostOutput(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("CMAND_SOCKET", "none")
+	noInput := func(args []string, stdout, stderr io.Writer) int { return run(args, nil, stdout, stderr) }
+	wiretest.FullDisk(t, noInput, nil, "ccs_tool create -c c alpha", "ccs_tool addnode -c c -n 1 n1")
+	wiretest.FullDisk(t, noInput, []string{"ccs_tool lsnode -c c", "ccs_tool check c", "ccs_config_validate -f c"})
+}

@@ -31,9 +31,9 @@ var version = "unknown" // set by the linker
 func main() { os.Exit(run(os.Args, os.Stdin, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	c := &command{stdin: stdin, stdout: stdout, stderr: stderr, client: wire.New(""), conf: defaultFile, host: confcheck.ThisHost(filepath.Dir(defaultFile)),
+	c := &command{stdin: stdin, stdout: getopt.Checked(stdout), stderr: stderr, client: wire.New(""), conf: defaultFile, host: confcheck.ThisHost(filepath.Dir(defaultFile)),
 		compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
-	return getopt.Run(c.compat.helpFor(filepath.Base(args[0])), args, stdout, stderr, func(ctx context.Context, args []string) int {
+	return getopt.Run(c.compat.helpFor(filepath.Base(args[0])), args, c.stdout, stderr, func(ctx context.Context, args []string) int {
 		switch filepath.Base(args[0]) {
 		case "ccs_config_validate":
 			return c.validate(ctx, args[1:])
@@ -83,6 +83,7 @@ func (c *command) act(ctx context.Context, argv0 string, args []string) int {
 	case word == "update" && getopt.Surplus(args, 1, "ccs_tool update FILE    # for a preview, use ccs_tool diff FILE").Refused(c.stderr, argv0):
 		return 1
 	case word == "update":
+		getopt.Changing(c.stdout)
 		return c.update(ctx, args[0])
 	case word == "upgrade" && c.compat.distributes:
 		return c.upgrade(args[0])

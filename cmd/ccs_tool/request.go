@@ -81,12 +81,19 @@ func (c *command) subcommand(ctx context.Context, s subcommand, args []string) i
 	if s.slip(q, args).Refused(c.stderr, "ccs_tool") {
 		return 1
 	}
+	if !s.onlyPrints() {
+		getopt.Changing(c.stdout)
+	}
 	return s.run(c, q)
+}
+
+func (s subcommand) onlyPrints() bool {
+	return strings.HasPrefix(s.name, "ls") || slices.Contains([]string{"check", "diff", "history"}, s.name)
 }
 
 // slip returns what a subcommand would ignore, if it changes anything.
 func (s subcommand) slip(q options, args []string) getopt.Slip {
-	if strings.HasPrefix(s.name, "ls") || slices.Contains([]string{"check", "diff", "history"}, s.name) {
+	if s.onlyPrints() {
 		return getopt.Slip{}
 	}
 	overridden := getopt.Overridden(getopt.ParseLong(args, s.letters, s.long), "")

@@ -72,7 +72,10 @@ func severityOf(err error) severity {
 // checkResult prints the plugin's line. A vertical bar in the text would begin the performance data.
 func (c *command) checkResult(s severity, text, data string) int {
 	text = strings.Join(strings.Fields(strings.ReplaceAll(text, "|", "/")), " ")
-	fmt.Fprintln(c.stdout, strings.TrimSuffix(fmt.Sprintf("CLUSTER %s - %s | %s", s, text, data), " | "))
+	_, err := fmt.Fprintln(c.stdout, strings.TrimSuffix(fmt.Sprintf("CLUSTER %s - %s | %s", s, text, data), " | "))
+	if err != nil && s == checkOK {
+		return int(checkUnknown)
+	}
 	return int(s)
 }
 

@@ -36,9 +36,9 @@ var long = []string{"json", "watch", "history::", "snmp", "check"}
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdin: os.Stdin, stdout: stdout, stderr: stderr, scripted: !getopt.Typed(stderr), now: time.Now, version: version,
+	c := &command{stdin: os.Stdin, stdout: getopt.Checked(stdout), stderr: stderr, scripted: !getopt.Typed(stderr), now: time.Now, version: version,
 		compat: compatFor(os.Getenv("RHCS_COMPAT")), root: os.Geteuid() == 0, timeout: 10 * time.Second}
-	return getopt.Run(&help, args, stdout, stderr, c.run)
+	return getopt.Run(&help, args, c.stdout, stderr, c.run)
 }
 
 // command is one run of clustat.

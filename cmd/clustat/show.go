@@ -55,7 +55,7 @@ func (c *command) show(st cluster.Status, opts options, interval time.Duration) 
 	defer stop()
 	for {
 		status := c.round(facts, opts, clear)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || getopt.Lost(c.stdout) != nil {
 			return status
 		}
 		wait.Sleep(ctx, interval)
@@ -108,7 +108,7 @@ func (c *command) hinting() *command {
 // oneFile reports whether stdout and stderr are the same file or pipe, as with 2>&1. It returns false
 // for a terminal.
 func oneFile(stdout, stderr io.Writer) bool {
-	out, ok := stdout.(*os.File)
+	out, ok := getopt.Unwrap(stdout).(*os.File)
 	log, also := stderr.(*os.File)
 	if !ok || !also {
 		return false
@@ -137,9 +137,9 @@ func (c *command) watch(ctx context.Context, opts options) int {
 			last = &ev.Status
 			status = c.round(alarm.Facts{Status: ev.Status}, opts, clear)
 		}
-		return nil
+		return getopt.Lost(c.stdout)
 	})
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || getopt.Lost(c.stdout) != nil {
 		return status
 	}
 	return c.noAnswer(err)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/xo/terminfo"
 	"golang.org/x/term"
+
+	"fangnetz/internal/sys/getopt"
 )
 
 // terminal describes stdout.
@@ -21,7 +23,7 @@ type terminal struct {
 // it is the first positive value among $COLUMNS, the window size, terminfo's cols, and 80
 // (docs/dev/rhcs/clustat.md, "Terminal width").
 func openTerminal(w io.Writer) terminal {
-	f, ok := w.(*os.File)
+	f, ok := getopt.Unwrap(w).(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return terminal{columns: 80}
 	}

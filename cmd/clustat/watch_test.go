@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/wiretest"
 )
 
 // changing is a fake cmand whose cluster changes twice, and which then ends.
@@ -60,5 +62,15 @@ func TestWatchShowsEachChange(t *testing.T) {
 	cancel()
 	if err := <-served; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestLostOutput(t *testing.T) {
+	wiretest.Serve(t, changing{}, false)
+	wiretest.FullDisk(t, run, []string{"clustat", "clustat -x", "clustat --json", "clustat -I", "clustat -i 1", "clustat --watch", "clustat --check"}, "clustat -Q")
+	_, closed := io.Pipe()
+	closed.Close()
+	if status := (&command{stdout: closed}).checkResult(checkOK, "", ""); status != int(checkUnknown) {
+		t.Errorf("a lost OK has exit status %d; want UNKNOWN", status)
 	}
 }

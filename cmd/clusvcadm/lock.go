@@ -9,10 +9,12 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 // lock sets or clears the flag that prevents services from starting (docs/dev/rhcs/clusvcadm.md, "Locking").
 func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
+	getopt.Changing(c.stdout)
 	done, failed := "Resource groups locked", "Lock operation failed"
 	if verb == cluster.Unlock {
 		done, failed = "Resource groups unlocked", "Unlock operation failed"

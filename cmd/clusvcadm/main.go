@@ -39,9 +39,9 @@ var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "r
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdout: stdout, stderr: stderr, client: wire.New(""), version: version,
+	c := &command{stdout: getopt.Checked(stdout), stderr: stderr, client: wire.New(""), version: version,
 		compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT"))), root: os.Geteuid() == 0, typed: getopt.Typed(stderr), timeout: 5 * time.Second}
-	return getopt.Run(&help, args, stdout, stderr, c.run)
+	return getopt.Run(&help, args, c.stdout, stderr, c.run)
 }
 
 // command is one run of clusvcadm.
@@ -181,6 +181,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 
 // dispatch carries out the verb. node is the argument of --drain and --undrain.
 func (c *command) dispatch(ctx context.Context, q options, node *string) int {
+	if !q.dryRun {
+		getopt.Changing(c.stdout)
+	}
 	for _, option := range slices.Sorted(maps.Keys(q.values)) {
 		if valueOptions[option] != q.verb {
 			fmt.Fprintf(c.stderr, "Cannot use '--%s' without '--%s'\n", option, valueOptions[option])

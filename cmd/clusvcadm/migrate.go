@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 // follow shows the progress of the service's migration on an extra line. `text` is the unfinished line that
@@ -56,7 +57,7 @@ func (c *command) watch(ctx context.Context, show func(wire.Event)) (stop func()
 // terminal returns stdout and its width. ok reports whether it is a terminal that is wide enough to show
 // progress.
 func (c *command) terminal() (f *os.File, columns int, ok bool) {
-	f, ok = c.stdout.(*os.File)
+	f, ok = getopt.Unwrap(c.stdout).(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil, 0, false
 	}

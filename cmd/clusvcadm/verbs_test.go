@@ -92,3 +92,9 @@ func TestMaintenanceNamesTheCostForMirrors(t *testing.T) {
 		}
 	}
 }
+
+func TestLostOutput(t *testing.T) {
+	wiretest.Serve(t, verbRecorder{verbs: make(chan cluster.Verb, 9)}, true)
+	wiretest.FullDisk(t, run, []string{"clusvcadm -v", "clusvcadm -S", "clusvcadm --dry-run -d vm:web"},
+		"clusvcadm -d vm:web", "clusvcadm -l", "clusvcadm --maintenance on")
+}

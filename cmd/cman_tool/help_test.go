@@ -18,3 +18,7 @@ func TestHelpCoversEveryOption(t *testing.T) {
 		}
 	}
 }
+
+func TestLostOutput(t *testing.T) {
+	wiretest.FullDisk(t, run, []string{"cman_tool -V", "cman_tool -h"})
+}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"fangnetz/internal/sys/getopt"
 	"fangnetz/internal/sys/proc"
 	"fangnetz/internal/sys/wait"
 )
@@ -109,7 +110,7 @@ func (c *command) validate(ctx context.Context, q options) string {
 	if q.has('d') {
 		cmd.Args = []string{path, "-v"}
 	}
-	cmd.Stdout, cmd.Stderr = c.stdout, c.stderr
+	cmd.Stdout, cmd.Stderr = getopt.Unwrap(c.stdout), c.stderr
 	if err := cmd.Run(); err != nil && mode == "f" {
 		return "Not joining, configuration is not valid\n"
 	}

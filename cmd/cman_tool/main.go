@@ -32,9 +32,9 @@ var version = "unknown" // set by the linker
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdout: stdout, stderr: stderr, client: wire.New(""), version: version, zone: time.Local,
+	c := &command{stdout: getopt.Checked(stdout), stderr: stderr, client: wire.New(""), version: version, zone: time.Local,
 		conf: "/etc/cluster/cluster.conf", starter: installed, compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
-	return getopt.Run(&help, args, stdout, stderr, c.run)
+	return getopt.Run(&help, args, c.stdout, stderr, c.run)
 }
 
 // command is one run of cman_tool.
@@ -129,6 +129,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 		return c.die("all cannot be combined with remove or dry-run")
 	case q.slip(getopt.Parse(args[1:], c.compat.letters)).Refused(c.stderr, c.name):
 		return 1
+	}
+	if q.operation == "join" || q.operation == "leave" && !q.dryRun || q.has('r') && q.operation == "version" {
+		getopt.Changing(c.stdout) // the other changes print nothing
 	}
 	return c.act(ctx, q)
 }

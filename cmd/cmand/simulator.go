@@ -4,17 +4,19 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 
 	"fangnetz/internal/cmand/simulate"
 
+	"fangnetz/internal/sys/getopt"
 	"github.com/urfave/cli/v2"
 )
 
 func main() {
-	status := 1
+	status, stdout := 1, getopt.Checked(os.Stdout)
 	misused := func(err error) error {
 		status = 64
 		return err
@@ -23,11 +25,11 @@ func main() {
 		return misused(errors.New("this build has only cmand simulate, because it lacks cgo; run make build"))
 	}
 	app := &cli.App{
-		Name: "cmand", Usage: "simulator of the cluster's decisions", HideHelpCommand: true,
-		Commands: []*cli.Command{simulate.Command(os.Stdout, os.Stderr, misused)}, Action: refuse,
+		Name: "cmand", Usage: "simulator of the cluster's decisions", HideHelpCommand: true, Writer: stdout,
+		Commands: []*cli.Command{simulate.Command(stdout, os.Stderr, misused)}, Action: refuse,
 		OnUsageError: func(c *cli.Context, _ error, _ bool) error { return refuse(c) },
 	}
-	if err := app.Run(os.Args); err != nil {
+	if err := cmp.Or(app.Run(os.Args), getopt.Lost(stdout)); err != nil {
 		fmt.Fprintf(os.Stderr, "cmand: %v\n", err)
 		os.Exit(status)
 	}

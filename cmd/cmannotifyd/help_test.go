@@ -9,3 +9,7 @@ import (
 func TestHelpCoversEveryOption(t *testing.T) {
 	wiretest.Help(t, run, "cmannotifyd", letters, "test")
 }
+
+func TestLostOutput(t *testing.T) {
+	wiretest.FullDisk(t, run, []string{"cmannotifyd -V"})
+}

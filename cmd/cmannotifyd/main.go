@@ -42,6 +42,7 @@ Options:
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
+	stdout = getopt.Checked(stdout)
 	return getopt.Run(&help, args, stdout, stderr, func(ctx context.Context, args []string) int {
 		return serve(ctx, args, stdout, stderr)
 	})
@@ -75,6 +76,7 @@ func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	if test {
+		getopt.Changing(stdout)
 		return d.sendTest(ctx, stdout, stderr)
 	}
 	d.follow(ctx)

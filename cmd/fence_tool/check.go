@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/sys/getopt"
 )
 
 const checkUsage = `Usage:
@@ -39,6 +40,7 @@ func (c *command) check(ctx context.Context, args []string) int {
 		if len(l.long)+len(l.times) > 1 {
 			return c.die("--prove takes no other option")
 		}
+		getopt.Changing(c.stdout)
 		if err := c.prove(ctx, l.operands); err != nil {
 			return c.die("%s", wire.SystemError(err))
 		}

@@ -43,9 +43,9 @@ var checkLong = []string{"all", "json", "prove"}
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdout: stdout, stderr: stderr, client: wire.New(""), second: time.Second, now: time.Now, log: "/var/log/cluster/fence_check.log",
+	c := &command{stdout: getopt.Checked(stdout), stderr: stderr, client: wire.New(""), second: time.Second, now: time.Now, log: "/var/log/cluster/fence_check.log",
 		old: cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")) == cluster.Release2}
-	return getopt.Run(helpFor(filepath.Base(args[0])), args, stdout, stderr, c.run)
+	return getopt.Run(helpFor(filepath.Base(args[0])), args, c.stdout, stderr, c.run)
 }
 
 // command is one run of fence_tool, fence_node, fence_check or group_tool.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 const toolUsage = `Usage:
@@ -70,6 +71,7 @@ func (c *command) tool(ctx context.Context, args []string) int {
 	case "leave":
 		return c.leave(ctx)
 	case "join":
+		getopt.Changing(c.stdout)
 		if c.old {
 			return c.oldJoin(ctx, l)
 		}

@@ -10,6 +10,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"fangnetz/internal/web/luci"
 	"fangnetz/internal/web/metrics"
 
+	"fangnetz/internal/sys/getopt"
 	"github.com/urfave/cli/v2"
 )
 
@@ -36,6 +38,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 type errUsage struct{ error }
 
 func run(args []string, stdout, stderr io.Writer) int {
+	stdout = getopt.Checked(stdout)
 	var o luci.Options
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
@@ -80,7 +83,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 		}},
 	}
-	err := app.Run(args)
+	err := cmp.Or(app.Run(args), getopt.Lost(stdout))
 	if err == nil {
 		return 0
 	}

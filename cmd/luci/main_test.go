@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/testing/prereq"
+	"fangnetz/internal/testing/wiretest"
 )
 
 func runLuci(args ...string) (status int, stdout, stderr string) {
@@ -76,4 +77,8 @@ func TestWrongUsage(t *testing.T) {
 	if status, _, stderr := runLuci("--certificate", file); status != 1 || !strings.Contains(stderr, file) {
 		t.Errorf("without a certificate: exit status %d, %q", status, stderr)
 	}
+}
+
+func TestLostOutput(t *testing.T) {
+	wiretest.FullDisk(t, run, []string{"luci --help", "luci --version"})
 }

@@ -30,6 +30,7 @@ type command struct {
 func main() { os.Exit(command{os.Stdin, os.Stdout, os.Stderr, new(qdisk.Scanner).Scan}.run(os.Args)) }
 
 func (c command) run(args []string) int {
+	c.stdout = getopt.Checked(c.stdout)
 	return getopt.Run(&help, args, c.stdout, c.stderr, func(_ context.Context, args []string) int {
 		fmt.Fprint(c.stdout, "mkqdisk v3.1.8\n\n")
 		const letters = "Ldf:c:l:h"
@@ -61,6 +62,7 @@ func (c command) run(args []string) int {
 			getopt.Overridden(getopt.Parse(args[1:], letters), "").Refused(c.stderr, args[0]):
 			return 1
 		default:
+			getopt.Changing(c.stdout)
 			if err := c.create(value['c'], value['l']); err != nil {
 				fmt.Fprintf(c.stderr, "mkqdisk: %v\n", err)
 				return exitFailed

@@ -106,3 +106,9 @@ func TestCreate(t *testing.T) {
 	})
 	create(255, "node 3 writes heartbeats")
 }
+
+func TestLostOutput(t *testing.T) {
+	wiretest.FullDisk(t, func(args []string, stdout, stderr io.Writer) int {
+		return command{strings.NewReader("n"), stdout, stderr, oneDisk}.run(args)
+	}, []string{"mkqdisk -L"}, "mkqdisk -c D -l q")
+}

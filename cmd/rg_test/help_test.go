@@ -9,3 +9,7 @@ import (
 func TestHelpCoversEveryOption(t *testing.T) {
 	wiretest.Help(t, run, "rg_test", "h")
 }
+
+func TestLostOutput(t *testing.T) {
+	wiretest.FullDisk(t, run, []string{"rg_test noop ../../contrib/etc/cluster.conf.example"})
+}

@@ -33,8 +33,8 @@ var agentDir = resource.AgentDir
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdout: stdout, stderr: stderr, installed: agentDir, compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
-	return getopt.Run(&help, args, stdout, stderr, func(ctx context.Context, args []string) int {
+	c := &command{stdout: getopt.Checked(stdout), stderr: stderr, installed: agentDir, compat: compatOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
+	return getopt.Run(&help, args, c.stdout, stderr, func(ctx context.Context, args []string) int {
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return c.run(ctx, args[1:])

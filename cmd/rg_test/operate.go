@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/host/resource"
+	"fangnetz/internal/sys/getopt"
 )
 
 // failed is the exit status if an agent's operation failed.
@@ -29,6 +30,9 @@ func (c *command) operate(ctx context.Context, tree *resource.Tree, words []stri
 	if err != nil {
 		fmt.Fprintf(c.stderr, "rg_test: %v\n", err)
 		return 1
+	}
+	if !noop && verb != "status" {
+		getopt.Changing(c.stdout)
 	}
 	switch verb {
 	case "start":
@@ -108,7 +112,7 @@ func (c *command) runner(noop bool) (*resource.Runner, error) {
 		return nil, err
 	}
 	var agents resource.Program
-	agents.Stdout, _ = c.stdout.(*os.File)
+	agents.Stdout, _ = getopt.Unwrap(c.stdout).(*os.File)
 	agents.Stderr, _ = c.stderr.(*os.File)
 	if !noop {
 		return resource.NewRunner(agents.Run, journal), nil

@@ -4,6 +4,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/sys/getopt"
 	"fangnetz/internal/sys/proc"
 )
 
@@ -33,7 +35,8 @@ var version = "unreleased"
 type paths struct{ config, socket, runDir, stateDir, logDir, watchdog string }
 
 // Run executes a cmand command line and returns the exit status.
-func Run(args []string, stdout, stderr io.Writer) int {
+func Run(args []string, unchecked, stderr io.Writer) int {
+	stdout := getopt.Checked(unchecked) // the commands that always change something do not use it
 	var p paths
 	output := stderr // destination of the final error message
 	app := &cli.App{
@@ -49,9 +52,9 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			&cli.StringFlag{Name: "log-dir", Usage: "write rgmanager.log and fenced.log in `DIR`", Value: "/var/log/cluster", Destination: &p.logDir},
 			&cli.StringFlag{Name: "watchdog", Usage: "reset a hung node with the watchdog device `FILE`; empty disables it", Value: "/dev/watchdog", Destination: &p.watchdog},
 		},
-		Commands: []*cli.Command{reloadCommand(&p, stdout), simulate.Command(stdout, stderr, misused), doctorCommand(&p, stdout), recordCommand(&p, stdout), arbiterSetupCommand(&p, stdout),
-			reportCommand(&p, stdout, stderr), storageCommand(&p, stdout), watchdogCommand(stderr), standInCommand(&p, stderr), qdiskdCommand(&p, stdout, stderr), probeCommand(&p, stdout), relayCommand(stdout),
-			hooksCommand(&p), guardCommand(&p, stdout), listenCommand(&p, stdout), routesCommand(stdout), redfishCommand(stdout)},
+		Commands: []*cli.Command{reloadCommand(&p, unchecked), simulate.Command(stdout, stderr, misused), doctorCommand(&p, stdout), recordCommand(&p, stdout), arbiterSetupCommand(&p, unchecked),
+			reportCommand(&p, stdout, stderr), storageCommand(&p, stdout), watchdogCommand(stderr), standInCommand(&p, stderr), qdiskdCommand(&p, stdout, stderr), probeCommand(&p, stdout), relayCommand(unchecked),
+			hooksCommand(&p), guardCommand(&p, unchecked), listenCommand(&p, stdout), routesCommand(stdout), redfishCommand(stdout)},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -77,7 +80,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			return err
 		},
 	}
-	err := app.Run(args)
+	err := cmp.Or(app.Run(args), getopt.Lost(stdout))
 	if code, ok := errors.AsType[exitCode](err); ok {
 		return int(code)
 	}

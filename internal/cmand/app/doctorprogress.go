@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/term"
+	"fangnetz/internal/sys/getopt"
 )
 
 // progress shows the running steps of cmand doctor on one terminal line, which it redraws every second.
@@ -25,7 +25,7 @@ type progress struct {
 
 // progressOn returns nil unless w is a terminal that can erase a line.
 func progressOn(w io.Writer) *progress {
-	if f, ok := w.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) || os.Getenv("TERM") == "dumb" {
+	if !getopt.IsTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return nil
 	}
 	return &progress{out: w, began: time.Now()}

@@ -22,6 +22,7 @@ import (
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/getopt"
 )
 
 // recordCommand is `cmand record`, which manages VM records: the definition, disk chains, UEFI variables, TPM
@@ -38,6 +39,7 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 		return err
 	})
 	restore := recordSubcommand("restore", "VM ID", "make a copy the newest record of a stopped VM", func(c *cli.Context, service string) error {
+		getopt.Changing(stdout)
 		req := wire.RestoreRecord{Service: service, Copy: c.Args().Get(1), ForgetDisks: c.Bool("forget-disks"), MovedDisks: c.Bool("moved-disks")}
 		answer, err := wire.New(p.socket).RestoreRecord(c.Context, req)
 		switch {
@@ -54,6 +56,7 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 		&cli.BoolFlag{Name: "moved-disks", Usage: "accept replaced devices and backing files, a newer overlay, and local files in the place of shared disks"},
 	}
 	dismiss := recordSubcommand("dismiss", "VM", "end this node's alarm about the data of a VM", func(_ *cli.Context, service string) error {
+		getopt.Changing(stdout)
 		dismissed, err := (&damage.Reports{StateDir: p.stateDir}).Dismiss(service)
 		if err != nil || len(dismissed) == 0 {
 			return cmp.Or(err, fmt.Errorf("this node has stored no report about the data of %s; the alarm names its node", service))

@@ -16,6 +16,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 // exitCode is an error that only sets the exit status, for a command that has already printed its result.
@@ -42,6 +43,9 @@ func storageCommand(p *paths, stdout io.Writer) *cli.Command {
 				service := storage.Service(c.Args().First())
 				if c.NArg() != 1 || !service.Valid() {
 					return usage
+				}
+				if name != "status" {
+					getopt.Changing(stdout)
 				}
 				return run(storageScript{service, storage.Local(), wire.New(p.socket), stdout}, c.Context)
 			},

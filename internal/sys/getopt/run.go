@@ -1,6 +1,7 @@
 package getopt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -11,8 +12,9 @@ import (
 
 // Run runs a command as a urfave/cli application and returns its exit status. args starts with the program
 // name. `action` receives args unparsed, and parses them itself with Parse. `help` is nil for a command that
-// handles --help itself.
+// handles --help itself. If `action` prints to a Checked stdout, lost output fails the command.
 func Run(help *Help, args []string, stdout, stderr io.Writer, action func(ctx context.Context, args []string) int) (status int) {
+	stdout = Checked(stdout)
 	app := &cli.App{
 		Name:            filepath.Base(args[0]),
 		SkipFlagParsing: true,
@@ -30,9 +32,9 @@ func Run(help *Help, args []string, stdout, stderr io.Writer, action func(ctx co
 			return nil
 		},
 	}
-	if err := app.Run(args); err != nil {
+	if err := cmp.Or(app.Run(args), Lost(stdout)); err != nil {
 		fmt.Fprintf(stderr, "%s: %v\n", args[0], err)
-		return 1
+		return cmp.Or(status, 1)
 	}
 	return status
 }

@@ -17,6 +17,7 @@ func Help(t *testing.T, run func(args []string, stdout, stderr io.Writer) int, c
 	if status := run([]string{command, "--help"}, &stdout, &stderr); status != 0 || stderr.Len() > 0 {
 		t.Fatalf("%s --help: exit status %d, stderr %q", command, status, &stderr)
 	}
+	FullDisk(t, run, []string{command + " --help"})
 	text := stdout.String()
 	_, options, _ := strings.Cut(text, "\nOPTIONS:\n")
 	options, examples, _ := strings.Cut(options, "\nEXAMPLES:\n")
