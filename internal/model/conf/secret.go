@@ -118,7 +118,7 @@ func (d *Document) secrets() *Secrets {
 			case IsSecret(key):
 				found[a.Value] = true
 			default:
-				inside := secretsIn(a.Value, key == "status_program" || key == "ready_program")
+				inside := secretsIn(a.Value, isCommand(key))
 				for _, value := range inside {
 					found[value] = true
 				}
@@ -160,6 +160,11 @@ func (d *Document) secrets() *Secrets {
 	s.long = strings.NewReplacer(pairs...)
 	return s
 }
+
+func isCommand(key string) bool { return key == "status_program" || key == "ready_program" }
+
+// EmbedsSecret reports whether the value of an attribute contains a password, however short.
+func EmbedsSecret(key, value string) bool { return len(secretsIn(value, isCommand(key))) > 0 }
 
 // shellWord matches one shell word, including its quotes.
 const shellWord = `((?:"(?:[^"\\]|\\.)*"|'[^']*'|\\.|[^\s;&|<>()"'\\])+)`

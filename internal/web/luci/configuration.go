@@ -2,8 +2,6 @@ package luci
 
 import (
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -29,10 +27,11 @@ type pushed struct {
 
 // configuration shows the draft (this session's edited cluster.conf) by section, and the earlier versions.
 func (q *request) configuration() error {
-	d, root, err := q.drafted()
+	d, _, editor, err := q.editor()
 	if err != nil {
 		return err
 	}
+	root := editor.Root()
 	p, _ := q.site.feed.now(q.Context())
 	page := struct {
 		Draft    review
@@ -43,7 +42,7 @@ func (q *request) configuration() error {
 	if page.Draft, err = p.review(d, q.site.agents.resources(q.Context())); err != nil {
 		return err
 	}
-	secrets := secretsOf(string(d.text))
+	secrets := redactorOf(d.before, d.text)
 	page.Sections = []section{
 		{Title: "Nodes", ElementPath: "clusternodes", Add: []string{"clusternode"}},
 		{Title: "VMs and services", ElementPath: "rm", Add: []string{"vm", "service"}},
@@ -83,6 +82,9 @@ func (q *request) configuration() error {
 	versions, _ := q.site.feed.cmand.ConfigHistory(ctx) // after an error, no rollback is offered
 	past, _ := q.past("")
 	for _, v := range slices.Backward(versions) {
+		for i, change := range v.Changes {
+			v.Changes[i] = secrets(change)
+		}
 		page.Past = append(page.Past, pushed{v, author(past, v.Version)})
 	}
 	return q.show("configuration", "Configuration", false, p, page)
@@ -90,10 +92,9 @@ func (q *request) configuration() error {
 
 // texts holds the template data of the XML editor page.
 type texts struct {
-	Text    string // the draft's XML, with passwords masked
-	Seen    string // digest of the draft that the page was rendered from
-	Faults  conf.Faults
-	Notices string
+	Text     string // the draft's XML with passwords masked, or what the user has typed
+	Seen     string // see origin.seen
+	Problems []string
 }
 
 // text shows the draft in the XML editor.
@@ -102,57 +103,51 @@ func (q *request) text() error {
 	if err != nil {
 		return err
 	}
-	return q.showText(d, string(d.text), nil, "")
-}
-
-func (q *request) showText(d draft, text string, faults conf.Faults, output string) error {
 	q.session.mu.Lock()
-	q.session.shown = d.text
-	masked := q.session.masker.mask(text)
+	base := q.session.masker.mask(string(d.before)) // first, so that a later session can number its passwords alike
+	masked := q.session.masker.mask(string(d.text), d.before)
 	q.session.mu.Unlock()
+	return q.showText(texts{Text: masked, Seen: q.open(d, base)})
+}
+
+func (q *request) showText(t texts) error {
 	p, _ := q.site.feed.now(q.Context())
-	return q.show("text", "Edit cluster.conf", false, p, texts{masked, fmt.Sprintf("%x", digest(d.text)), faults, output})
+	return q.show("text", "Edit cluster.conf", false, p, t)
 }
 
-func digest(text []byte) []byte {
-	sum := sha256.Sum256(text)
-	return sum[:8]
+// typedText returns the submitted content of the XML editor.
+func (q *request) typedText() string {
+	return strings.ReplaceAll(q.PostFormValue("text"), "\r\n", "\n")
 }
 
-// write saves the text from the XML editor in the draft. It merges changes that were made to the draft after
-// the editor was opened.
+// returnText shows the XML editor again, exactly as it was submitted.
+func (q *request) returnText(why error) error {
+	return q.showText(texts{q.typedText(), q.PostFormValue("seen"), strings.Split(why.Error(), "\n")})
+}
+
+// write saves the text from the XML editor in the draft.
 func (q *request) write() error {
 	d, err := q.draft()
 	if err != nil {
 		return err
 	}
-	typed := strings.ReplaceAll(q.PostFormValue("text"), "\r\n", "\n")
+	o, err := q.origin(d)
+	if err != nil {
+		return err
+	}
+	// Parse the text while it is masked, because a syntax error can quote any part of it.
+	if _, err := conf.Parse("cluster.conf", []byte(q.typedText())); err != nil {
+		return err
+	}
 	q.session.mu.Lock()
-	shown := q.session.shown
-	text, err := q.session.masker.unmask(typed)
+	text, err := o.masker.unmask(q.typedText())
 	q.session.mu.Unlock()
 	if err != nil {
-		return q.showText(d, typed, nil, err.Error())
+		return err
 	}
-	if _, err := conf.Edit("cluster.conf", []byte(text)); err != nil {
-		faults, _ := errors.AsType[conf.Faults](err)
-		return q.showText(d, text, faults, "")
+	if err := q.apply(d, o, []byte(text)); err != nil {
+		return err
 	}
-	next := []byte(text)
-	if seen := q.PostFormValue("seen"); seen != fmt.Sprintf("%x", digest(d.text)) {
-		if seen != fmt.Sprintf("%x", digest(shown)) {
-			return q.showText(d, text, nil, "The configuration changed after you opened the editor. Your text is below. Submitting it again overwrites the other changes.")
-		}
-		var conflicts []string
-		if next, conflicts, err = merge(shown, next, d.text); err != nil {
-			return err
-		}
-		for _, c := range conflicts {
-			d.notices = append(d.notices, "Review this conflict: "+c)
-		}
-	}
-	d.text = next
-	q.keep(d)
 	q.redirect("/configuration/review")
 	return nil
 }
@@ -171,15 +166,26 @@ func (q *request) showReview(r review) error {
 	return q.show("review", fmt.Sprintf("Review configuration version %d", r.Next), false, p, r)
 }
 
-// back starts a rollback: it makes an older version the draft.
+// back starts a rollback: it makes an older version the draft. It asks before it replaces a draft with changes.
 func (q *request) back() error {
 	n, err := strconv.Atoi(q.PostFormValue("version"))
 	if err != nil || n < 1 {
 		return problem{http.StatusBadRequest, fmt.Sprintf("%q is not a configuration version.", q.PostFormValue("version"))}
 	}
-	now, err := q.configVersion(0)
+	d, err := q.draft()
 	if err != nil {
 		return err
+	}
+	if d.changed() && q.PostFormValue("discard") != d.id() {
+		p, _ := q.site.feed.now(q.Context())
+		r, err := p.review(d, q.site.agents.resources(q.Context()))
+		if err != nil {
+			return err
+		}
+		return q.show("roll back", fmt.Sprintf("Roll back to version %d", n), false, p, struct {
+			Draft   review
+			Version int
+		}{r, n})
 	}
 	old, err := q.configVersion(n)
 	if err != nil {
@@ -189,7 +195,7 @@ func (q *request) back() error {
 	if err != nil {
 		return err
 	}
-	q.keep(draft{base: now.Version, before: now.Text, text: doc.WithVersion(now.Version), notices: []string{fmt.Sprintf("This restores version %d under a new version number.", n)}})
+	q.keep(draft{base: d.base, before: d.before, text: doc.WithVersion(d.base), notices: []string{fmt.Sprintf("This restores version %d under a new version number.", n)}})
 	q.redirect("/configuration/review")
 	return nil
 }

@@ -35,7 +35,7 @@ func (f *fake) Config(_ context.Context, version int) (wire.ConfigText, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.config != "" {
+	if f.config != "" && version != 7 {
 		return wire.ConfigText{Version: 8, Text: []byte(f.config)}, nil
 	}
 	return wire.ConfigText{Version: 7, Text: []byte(running)}, nil
@@ -213,6 +213,7 @@ func TestGoBack(t *testing.T) {
 	l := start(t)
 	b := l.as(t, "configure")
 	for version, want := range map[string]string{"5": "vm:old added", "6": "passwd"} { // 6 has other passwords
+		b.post("/configuration/discard", "token", b.token())
 		_, page := b.post("/configuration/back", "token", b.token(), "version", version)
 		if !strings.Contains(page, "restores version "+version) || !strings.Contains(page, want) || strings.Contains(page, "longgone") || strings.Contains(page, "hunter2") {
 			t.Errorf("version %s:\n%s", version, page)

@@ -30,6 +30,9 @@ type draft struct {
 // changed reports whether there is something to push.
 func (d draft) changed() bool { return !bytes.Equal(d.before, d.text) }
 
+// id identifies the draft's content.
+func (d draft) id() string { return fmt.Sprintf("%d-%s", d.base, digest(string(d.text))) }
+
 // configVersion returns a version of the configuration; 0 means the active one. The user must have permission to
 // read it.
 func (q *request) configVersion(version int) (wire.ConfigText, error) {
@@ -61,28 +64,42 @@ func (q *request) draft() (draft, error) {
 	case d.base == now.Version:
 		return d, nil
 	}
-	merged, conflicts, err := merge(d.before, d.text, now.Text)
-	if err != nil {
+	if err := d.merge(d.before, d.text, now.Text); err != nil {
 		return draft{}, err
 	}
-	d = draft{base: now.Version, before: now.Text, text: merged, notices: append(d.notices, fmt.Sprintf("Version %d was activated while you were editing. Your changes have been merged into it.", now.Version))}
-	for _, c := range conflicts {
-		d.notices = append(d.notices, "Review this conflict: "+c)
-	}
+	d.base, d.before = now.Version, now.Text
+	d.noteMerge()
 	q.session.draft = d
 	return d, nil
 }
 
-// merge performs a three-way merge: it applies the differences between `base` and `mine` to `theirs`.
-func merge(base, mine, theirs []byte) (merged []byte, conflicts []string, err error) {
+// noteMerge tells the user that the draft has a newer base than the edited text.
+func (d *draft) noteMerge() {
+	notice := fmt.Sprintf("Version %d was activated while you were editing. Your changes have been merged into it.", d.base)
+	if !slices.Contains(d.notices, notice) {
+		d.notices = append(d.notices, notice)
+	}
+}
+
+// merge performs a three-way merge: it applies the differences between `base` and `mine` to `theirs`. The result
+// becomes the draft's text, and the conflicts become notices.
+func (d *draft) merge(base, mine, theirs []byte) (err error) {
 	var three [3]*conf.Editor
 	for i, text := range [][]byte{base, mine, theirs} {
 		if three[i], err = conf.Edit("cluster.conf", text); err != nil {
-			return nil, nil, err
+			return err
 		}
 	}
-	conflicts = conf.Merge(three[0], three[1], three[2])
-	return three[2].Bytes(), conflicts, nil
+	if bytes.Equal(base, theirs) { // keeps the formatting
+		d.text = mine
+		return nil
+	}
+	redact := redactorOf(base, mine, theirs)
+	for _, c := range conf.Merge(three[0], three[1], three[2]) {
+		d.notices = append(d.notices, "Review this conflict: "+redact(c))
+	}
+	d.text = three[2].Bytes()
+	return nil
 }
 
 // keep makes d the session's draft.
@@ -121,7 +138,7 @@ func (r review) Pushable() bool { return len(r.Errors) == 0 && r.Changed() }
 // review lists a draft's changes and the errors that are cheap to find, for the draft summary on the
 // configuration pages. The method request.reviewed adds the full validation.
 func (p picture) review(d draft, types resource.Agents) (review, error) {
-	r := review{Base: d.base, Next: d.base + 1, Notices: d.notices, Seen: fmt.Sprintf("%d-%x", d.base, digest(d.text))}
+	r := review{Base: d.base, Next: d.base + 1, Notices: d.notices, Seen: d.id()}
 	if !d.changed() {
 		return r, nil
 	}
@@ -144,16 +161,21 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 		return r, err
 	}
 	r.text = next.Bytes()
-	config, _ := next.Config()
+	config, faults := next.Config()
 	effect := conf.Consequences(config, p.Status)
+	active, old := before.Config()
 	for _, c := range resource.Diff(types, before, next) {
+		c.Text = active.Secrets.Redact(config.Secrets.Redact(c.Text))
 		r.Changes = append(r.Changes, consequence{c, effect(c), c.Interrupts(p.Status.Service(c.Service))})
 	}
 	if len(r.Changes) == 0 {
 		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: "formatting changed only"}}}
 	}
 	r.Starts = p.starts(config)
-	r.Errors = append(next.Check().Since(before.Check()), next.Beside(before, nil, nil)...).Blocking()
+	r.Errors = append(faults.Since(old), next.Beside(before, nil, nil)...).Blocking()
+	for i, f := range r.Errors {
+		r.Errors[i].Message = active.Secrets.Redact(config.Secrets.Redact(f.Message))
+	}
 	return r, nil
 }
 

@@ -73,7 +73,7 @@ func find(root conf.Element, path string) (conf.Element, error) {
 
 // branches returns the children of the element e. `at` is the path of e. A <fence> child is replaced by its
 // own children.
-func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
+func branches(e conf.Element, at string, secrets redactor) (all []branch) {
 	for _, c := range e.Elements() {
 		b := branch{Tag: c.Name(), Name: identity(c), ElementPath: elementPath(e, at, c), Plain: len(c.Attrs()) == 0}
 		b.Children = branches(c, b.ElementPath, secrets)
@@ -91,7 +91,7 @@ func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 const shownAttributes = 4
 
 // attributeSummary lists the first attributes of an element, except its name and its secrets, and counts the others.
-func attributeSummary(e conf.Element, secrets *conf.Secrets) string {
+func attributeSummary(e conf.Element, secrets redactor) string {
 	var words []string
 	hidden := 0
 	for _, a := range e.Attrs() {
@@ -112,36 +112,34 @@ func attributeSummary(e conf.Element, secrets *conf.Secrets) string {
 	return strings.Join(words, ", ")
 }
 
-// edit applies a change to the draft, the session's edited copy of cluster.conf, and saves the result in the
-// session.
+// edit applies a change to the origin of the submitted form, and merges the result into the draft.
 func (q *request) edit(change func(root conf.Element) error) error {
-	d, err := q.draft()
+	d, o, e, err := q.editor()
 	if err != nil {
 		return err
-	}
-	e, err := conf.Edit("cluster.conf", d.text)
-	if err != nil {
-		return problem{http.StatusConflict, err.Error() + ". Correct it in the XML editor."}
 	}
 	if err := change(e.Root()); err != nil {
 		return err
 	}
-	d.text = e.Bytes()
-	q.keep(d)
-	return nil
+	return q.apply(d, o, e.Bytes())
 }
 
-// drafted returns the draft and its root element, for reading only.
-func (q *request) drafted() (draft, conf.Element, error) {
-	d, err := q.draft()
+// editor returns the draft, and the origin of the submitted form with an editor for it. If no form was submitted, the
+// draft is the origin.
+func (q *request) editor() (d draft, o origin, e *conf.Editor, err error) {
+	d, err = q.draft()
 	if err != nil {
-		return d, conf.Element{}, err
+		return d, o, nil, err
 	}
-	e, err := conf.Edit("cluster.conf", d.text)
+	o, err = q.origin(d)
 	if err != nil {
-		return d, conf.Element{}, problem{http.StatusConflict, err.Error() + ". Correct it in the XML editor."}
+		return d, o, nil, err
 	}
-	return d, e.Root(), nil
+	e, err = conf.Edit("cluster.conf", o.text)
+	if err != nil {
+		return d, o, nil, problem{http.StatusConflict, err.Error() + ". Correct it in the XML editor."}
+	}
+	return d, o, e, nil
 }
 
 // form is the data of an element's edit page.
@@ -159,26 +157,34 @@ type form struct {
 	Unmanaged   []unmanagedGuest // unmanaged guests, offered as choices when a VM is added
 	Above       string           // path of the parent element
 	Draft       review
+	Seen        string     // see origin.seen
+	Typed       url.Values // the submitted form, if it is shown again
+	Problem     error      // why it is
 }
 
 // element shows the form for editing an existing element or adding a new one.
-func (q *request) element() error {
-	d, root, err := q.drafted()
+func (q *request) element() error { return q.showElement(nil) }
+
+// showElement shows an element's form. A submitted form keeps its origin and its values, and `why` it was refused.
+func (q *request) showElement(why error) error {
+	d, o, editor, err := q.editor()
 	if err != nil {
 		return err
 	}
-	f := form{At: q.FormValue("at"), New: q.FormValue("new"), In: q.FormValue("in")}
+	root := editor.Root()
+	f := form{At: q.FormValue("at"), New: q.FormValue("new"), In: q.FormValue("in"), Seen: cmp.Or(o.seen, q.open(d, "")), Typed: q.PostForm, Problem: why}
 	e, err := find(root, f.At)
 	if err != nil && strings.ContainsAny(f.At, "=,") {
 		return err
 	}
 	var attrs []conf.Attr
-	secrets := secretsOf(string(d.text))
+	secrets := redactorOf(d.before, d.text, o.text)
 	known := &q.site.agents
 	if f.New != "" {
 		f.Tag, f.Above = f.New, f.At
-		attrs = proposed(root, f.New, q.URL.Query())
-		f.Choose = (f.New == "fencedevice" && q.FormValue("agent") == "") || (f.New == "device" && q.FormValue("name") == "")
+		attrs = proposed(root, f.New, q.Form)
+		undecided := f.New == "fencedevice" && q.FormValue("agent") == "" || f.New == "device" && q.FormValue("name") == ""
+		f.Choose = undecided && why == nil
 	} else {
 		steps := strings.Split(f.At, "/")
 		f.Tag, _, _ = strings.Cut(steps[len(steps)-1], "=")
@@ -200,11 +206,14 @@ func (q *request) element() error {
 		f.Meaning = conf.Rules()[i].Meaning
 	}
 	for _, one := range known.fields(q.Context(), root, f.Tag, attrs) {
-		one.New = f.New != ""
 		one.Secret = isSecret(secrets, f.Tag, one.Name, one.Value)
 		if one.Secret {
 			one.Value = ""
 		}
+		if f.New == "" { // in a new element, even a proposed value counts as a change
+			one.Was = one.Value
+		}
+		one.keep(q.PostForm)
 		switch {
 		case f.Choose && one.Name != "agent" && one.Name != "name":
 		case one.Main || one.Set:
@@ -227,11 +236,11 @@ func (q *request) element() error {
 	return q.show("element", title, false, p, f)
 }
 
-// proposed returns the initial attributes of a new element: the name and agent from the URL, and the next
+// proposed returns the initial attributes of a new element: the name and agent from the request, and the next
 // free ID for a node.
 func proposed(root conf.Element, tag string, given url.Values) (attrs []conf.Attr) {
 	for _, key := range []string{"name", "agent"} {
-		if v := given.Get(key); v != "" {
+		if v := cmp.Or(given.Get(key), given.Get("is."+key)); v != "" {
 			attrs = append(attrs, conf.Attr{Key: key, Value: v})
 		}
 	}
@@ -312,7 +321,7 @@ func reach(root conf.Element, path string) (conf.Element, error) {
 func (q *request) fill(e conf.Element) error {
 	set := func(key, value string) error {
 		if !conf.ValidName(key) || !conf.ValidValue(value) {
-			return problem{http.StatusBadRequest, fmt.Sprintf("Attribute %q with value %q is not valid in cluster.conf.", key, value)}
+			return problem{http.StatusBadRequest, fmt.Sprintf("The name or the value of attribute %q is not valid in cluster.conf.", key)}
 		}
 		e.Set(key, value)
 		return nil

@@ -3,6 +3,7 @@ package luci
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -26,7 +27,17 @@ type field struct {
 	Set         bool     // the attribute is present
 	Main        bool     // shown among the main fields, not the rarely used ones
 	Required    bool
-	New         bool // the element is new, so even a prefilled value counts as a change
+	Was         string // the value that counts as no change
+	Drop        bool   // the user wants to remove the secret
+}
+
+// keep fills the field with what the user has submitted, if anything.
+func (f *field) keep(typed url.Values) {
+	if !typed.Has("is." + f.Name) {
+		return
+	}
+	f.Value, f.Drop = typed.Get("is."+f.Name), typed.Has("drop."+f.Name)
+	f.Main = f.Main || f.Value != ""
 }
 
 // agents provides the metadata of this host's fence and resource agents.

@@ -2,6 +2,7 @@ package luci
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/subtle"
 	"embed"
 	"errors"
@@ -33,6 +34,7 @@ type request struct {
 	site    *site
 	session *session
 	w       http.ResponseWriter
+	code    int // HTTP status of the page; 0 means OK
 }
 
 // view is the data of the layout that surrounds each page.
@@ -125,6 +127,7 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	v.Busy = slices.ContainsFunc(v.Tasks, func(t task) bool { return t.Ended.IsZero() })
 	// Only GET pages reload themselves, because a reload would lose the form data of a POST.
 	v.Live = (live || v.Busy) && q.Method == http.MethodGet
+	q.w.WriteHeader(cmp.Or(q.code, http.StatusOK))
 	return render(q.w, name, v)
 }
 
@@ -143,8 +146,7 @@ func render(w io.Writer, name string, data any) error {
 
 // fail shows an error as a page.
 func (q *request) fail(status int, text string) {
-	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	q.w.WriteHeader(status)
+	q.code = status
 	p, _ := q.site.feed.now(q.Context())
 	if q.show("problem", failureTitle(status), false, p, text) != nil {
 		io.WriteString(q.w, "luci cannot display this page")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -24,12 +25,13 @@ var assets embed.FS
 
 // Limits on requests. Sizes are in bytes.
 const (
-	maxForm    = 64 << 10
-	maxConfig  = 16 << 20
-	maxName    = 256 // user name length; limited because the names of failed logins stay in memory
-	maxStreams = 500
-	maxHis     = 10 // event streams and consoles per session
-	replyTime  = 30 * time.Second
+	maxForm        = 64 << 10
+	maxConfig      = 16 << 20
+	maxCredentials = 1 << 10 // the part of a login form that is reserved for its own fields
+	maxName        = 256     // user name length; limited because the names of failed logins stay in memory
+	maxStreams     = 500
+	maxHis         = 10 // event streams and consoles per session
+	replyTime      = 30 * time.Second
 )
 
 const contentPolicy = "default-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -64,6 +66,7 @@ func (s *site) handler() http.Handler {
 	mux.Handle("GET /assets/novnc/", http.FileServerFS(assets))
 	mux.HandleFunc("GET /login", s.askLogin)
 	mux.HandleFunc("POST /login", s.login)
+	mux.HandleFunc("POST /logout", s.logout)
 	mux.HandleFunc("GET /events", s.events)
 	mux.HandleFunc("GET /console/socket", s.consoleSocket)
 	for path, show := range map[string]func(*request) error{
@@ -105,7 +108,6 @@ func (s *site) handler() http.Handler {
 		"GET /whatif":   (*request).whatIf,
 		"POST /examine": (*request).examine,
 
-		"POST /logout":   (*request).logout,
 		"POST /act":      (*request).act,
 		"POST /abort":    (*request).abort,
 		"POST /rehearse": (*request).checkFenceDevices,
@@ -142,16 +144,19 @@ func (s *site) guard(next http.Handler) http.Handler {
 	})
 }
 
-// page wraps a handler that requires a login. It redirects users who are not logged in to the login page.
+// editors maps the paths of the forms that hold typed text to the function that shows such a form again, with the
+// reason why it was not saved.
+var editors = map[string]func(*request, error) error{
+	"/configuration/text":    (*request).returnText,
+	"/configuration/element": (*request).showElement,
+}
+
+// page wraps a handler that requires a login. It leads users who are not logged in to the login page.
 func (s *site) page(show func(*request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		found := s.sessions.of(r, r.Header.Get("Luci-Refresh") == "" && r.Header.Get("Sec-Fetch-Dest") != "image")
 		if found == nil {
-			back := ""
-			if r.Method == http.MethodGet {
-				back = "?to=" + url.QueryEscape(r.URL.RequestURI())
-			}
-			http.Redirect(w, r, "/login"+back, http.StatusSeeOther)
+			s.requireLogin(w, r)
 			return
 		}
 		q := &request{Request: r, site: s, session: found, w: w}
@@ -162,32 +167,76 @@ func (s *site) page(show func(*request) error) http.HandlerFunc {
 			}
 			if !same(r.PostForm.Get("token"), found.token) {
 				s.log.Warn("rejected a form with a missing or invalid CSRF token", "user", found.user, "address", r.RemoteAddr, "path", r.URL.Path)
-				q.fail(http.StatusForbidden, "This form belongs to a different session. Go back, reload the page and try again.")
+				q.refuse(errOtherSession)
 				return
 			}
 		}
 		if err := show(q); err != nil {
-			q.fail(statusOf(err), err.Error())
+			q.refuse(err)
 		}
 	}
 }
 
-// askLogin shows the login form. It creates no session; each successful login starts a new one.
-func (s *site) askLogin(w http.ResponseWriter, r *http.Request) {
-	s.showLogin(w, http.StatusOK, r.FormValue("to"), "")
+var errOtherSession = problem{http.StatusForbidden, "This form belongs to an earlier session, so nothing was done. Check it, and submit it again."}
+
+// refuse shows an error. If the request has submitted an editor, the page is that editor, with what was typed.
+func (q *request) refuse(why error) {
+	again := editors[q.URL.Path]
+	denied := statusOf(why) == http.StatusForbidden && why != errOtherSession
+	if again == nil || q.Method != http.MethodPost || denied {
+		q.fail(statusOf(why), why.Error())
+		return
+	}
+	if p, ok := errors.AsType[problem](why); ok {
+		q.code = p.status
+	}
+	if again(q, why) != nil {
+		q.fail(statusOf(why), why.Error()+" To submit the form again, reload this page.")
+	}
 }
 
-func (s *site) showLogin(w http.ResponseWriter, status int, to, problem string) {
+// requireLogin answers a request without a session. The login form carries the content of a submitted editor.
+func (s *site) requireLogin(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxForm-maxCredentials)
+	switch {
+	case r.Method == http.MethodGet:
+		http.Redirect(w, r, "/login?to="+url.QueryEscape(r.URL.RequestURI()), http.StatusSeeOther)
+	case editors[r.URL.Path] == nil:
+		http.Redirect(w, r, "/login", http.StatusSeeOther)
+	case r.ParseForm() != nil:
+		s.showLogin(w, r, http.StatusForbidden, "Your session has ended. To keep what you have typed, log in in another tab, and then reload this page.")
+	default:
+		r.Form.Set("to", r.URL.Path)
+		s.showLogin(w, r, http.StatusForbidden, "Your session has ended. Log in to get back what you have typed.")
+	}
+}
+
+// askLogin shows the login form. It creates no session; each successful login starts a new one.
+func (s *site) askLogin(w http.ResponseWriter, r *http.Request) { s.showLogin(w, r, http.StatusOK, "") }
+
+func (s *site) showLogin(w http.ResponseWriter, r *http.Request, status int, problem string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	host, _ := os.Hostname() // the host name is no secret, because the TLS certificate contains it
-	render(w, "login", struct{ Host, To, Problem string }{host, to, problem})
+	render(w, "login", struct {
+		Host, To, Problem string
+		Carried           url.Values
+	}{host, r.FormValue("to"), problem, carried(r)})
+}
+
+// carried returns the fields of the editor that a login form carries.
+func carried(r *http.Request) url.Values {
+	fields := maps.Clone(r.PostForm)
+	for _, own := range []string{"user", "password", "code", "to", "token"} {
+		delete(fields, own)
+	}
+	return fields
 }
 
 // login checks the submitted user name, password and code, and starts a session.
 func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil || len(r.PostFormValue("user")) > maxName {
-		s.showLogin(w, http.StatusBadRequest, "", "The form cannot be read.")
+		s.showLogin(w, r, http.StatusBadRequest, "The form cannot be read.")
 		return
 	}
 	user, to := r.PostFormValue("user"), r.PostFormValue("to")
@@ -197,7 +246,7 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	}
 	if wait := s.delays.begin(address, user); wait > 0 {
 		w.Header().Set("Retry-After", fmt.Sprint(int(wait.Seconds())+1))
-		s.showLogin(w, http.StatusTooManyRequests, to, fmt.Sprintf("Too many failed logins. Try again in %d s.", int(wait.Seconds())+1))
+		s.showLogin(w, r, http.StatusTooManyRequests, fmt.Sprintf("Too many failed logins. Try again in %d s.", int(wait.Seconds())+1))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.bodyTime)
@@ -205,30 +254,36 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	name, a, err := s.open(ctx, user, r.PostFormValue("password"), strings.TrimSpace(r.PostFormValue("code")), address)
 	if errors.Is(err, login.ErrExpired) {
 		s.delays.succeed(address, user)
-		s.showLogin(w, http.StatusForbidden, to, "Your password has expired. Change it with passwd on this host, and log in again.")
+		s.showLogin(w, r, http.StatusForbidden, "Your password has expired. Change it with passwd on this host, and log in again.")
 		return
 	}
 	if errors.Is(err, login.ErrRefused) {
 		s.log.Warn("login refused", "user", user, "address", address)
-		s.showLogin(w, http.StatusForbidden, to, "The user name, password or code is incorrect, or the account is locked.")
+		s.showLogin(w, r, http.StatusForbidden, "The user name, password or code is incorrect, or the account is locked.")
 		return
 	}
 	if err != nil {
 		s.log.Error("authentication is unavailable; check luci-login.socket", "err", err)
-		s.showLogin(w, http.StatusServiceUnavailable, to, "Authentication is unavailable: "+err.Error())
+		s.showLogin(w, r, http.StatusServiceUnavailable, "Authentication is unavailable: "+err.Error())
 		return
 	}
 	s.delays.succeed(address, user)
 	s.sessions.end(r)
 	id, ok := s.sessions.add(name, address, a)
-	if !ok {
+	one := s.sessions.byID(id)
+	if !ok || one == nil {
 		a.Close()
-		s.showLogin(w, http.StatusServiceUnavailable, to, "Too many sessions are open. Log out of another session.")
+		s.showLogin(w, r, http.StatusServiceUnavailable, "Too many sessions are open. Log out of another session.")
 		return
 	}
 	s.log.Info("login", "user", name, "address", address)
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: id, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
-	http.Redirect(w, r, localPath(to), http.StatusSeeOther)
+	if editors[to] == nil || len(carried(r)) == 0 {
+		http.Redirect(w, r, localPath(to), http.StatusSeeOther)
+		return
+	}
+	r.URL.Path = to
+	(&request{Request: r, site: s, session: one, w: w}).refuse(errOtherSession)
 }
 
 // localPath returns the redirect target if it is a path on this site, and "/" otherwise. That prevents an open
@@ -241,12 +296,12 @@ func localPath(to string) string {
 	return u.RequestURI()
 }
 
-// logout ends the session, both in the web server and in luci-login.
-func (q *request) logout() error {
-	q.site.sessions.end(q.Request)
-	http.SetCookie(q.w, &http.Cookie{Name: cookieName, Path: "/", MaxAge: -1, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
-	http.Redirect(q.w, q.Request, "/login", http.StatusSeeOther)
-	return nil
+// logout ends the session, both in the web server and in luci-login. It needs no CSRF token, so that it also works in
+// a tab from an earlier session.
+func (s *site) logout(w http.ResponseWriter, r *http.Request) {
+	s.sessions.end(r)
+	http.SetCookie(w, &http.Cookie{Name: cookieName, Path: "/", MaxAge: -1, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	http.Redirect(w, r, "/login", http.StatusSeeOther)
 }
 
 // events sends a server-sent event whenever the cluster state changes. The page then reloads itself.

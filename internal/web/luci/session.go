@@ -46,7 +46,7 @@ type session struct {
 	tasks      []*task   // oldest first
 	examined   examination
 	draft      draft
-	shown      []byte // the draft text that the XML editor last showed
+	origins    []origin // of the latest forms, oldest first
 	masker     masker
 
 	lookups lookups // has its own lock
@@ -103,6 +103,13 @@ func (s *sessions) of(r *http.Request, manual bool) *session {
 		found.used = s.now()
 	}
 	return found
+}
+
+// byID returns a session, or nil.
+func (s *sessions) byID(id string) *session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.all[id]
 }
 
 // end logs out the session to which a request belongs.
