@@ -257,6 +257,9 @@ func (c *command) conclude(p *preflight) error {
 			evidence = "in-band IPMI or the system UUID"
 		}
 		c.warn("cannot tell by %s whether the BMC address is right for %s; %s", evidence, strings.Join(p.unproven, ", "), proofAdvice)
+		if len(p.names) > 2 { // a pair has its witness
+			c.finalWarnings = append(c.finalWarnings, "if "+strings.Join(p.unproven, " or ")+" hangs, its guests restart only after minutes, because its BMC is unproven; fence_check --prove ends that wait")
+		}
 	}
 	for _, text := range p.warnings {
 		c.warn("%s", text)

@@ -116,7 +116,7 @@ func (n *node) run(ctx context.Context) error {
 		served <- (&server.Server{Backend: n.daemon, Log: n.log, AdminGroup: func() string { return *n.admins.Load() }}).Serve(serving, n.listener)
 	}()
 	go storage.AttachLate(serving, storage.Local, filepath.Join(n.paths.runDir, "attached"), n.log)
-	err := n.daemon.Run(ctx)
+	err := explainReplaced(n.paths, n.daemon.Run(ctx))
 	stop()
 	n.host.Close()
 	if errors.Is(err, local.ErrRestart) {

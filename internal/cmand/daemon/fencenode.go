@@ -37,6 +37,7 @@ type FenceRunner interface {
 type fenceCommands struct {
 	*link
 	runner          FenceRunner                                // if nil, fence_node and fence_check are refused
+	inquirer        Inquirer                                   // may be nil
 	witness         Witness                                    // may be nil
 	checked         func(context.Context)                      // called after all members have queried the devices
 	endClaim        func(context.Context, cluster.NodeID) bool // see Options.EndClaim

@@ -79,7 +79,8 @@ func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) (de
 		a.amendAudit(after, func(own *cluster.Audit) { own.Testing, own.Tests = false, tests })
 		a.awaitAudit(after) // the next round sends it again
 	}()
-	m, pending := methods[at], methods[at].Wiring
+	m, results := methods[at], a.auditResults(ctx)
+	pending := results.TestKey(victim, m)
 	if m.Watchdog { // it cannot hit the tester
 		pending = ""
 	}
@@ -93,12 +94,13 @@ func (a *auditor) prove(ctx context.Context, q wire.ProofRequest, by string) (de
 		problem, err = a.fenceAsTest(ctx, c, victim, m.Index, by)
 	}
 	if errors.As(err, new(agentFailure)) {
-		tests = withTest(tests, m.FailureKey(), cluster.FenceTest{At: time.Now().Unix(), Problem: err.Error()})
+		tests = withTest(tests, results.FailureKey(victim, m), cluster.FenceTest{At: time.Now().Unix(), Problem: err.Error()})
 	}
 	if err != nil {
 		return "", err
 	}
-	if tests = withTest(tests, m.Wiring, cluster.FenceTest{At: time.Now().Unix(), Problem: problem}); problem != "" {
+	tests = withTest(tests, results.TestKey(victim, m), cluster.FenceTest{At: time.Now().Unix(), Problem: problem})
+	if problem != "" {
 		return "", errors.New(problem)
 	}
 	return detail, nil

@@ -42,6 +42,7 @@ func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config)
 			}
 		}()
 	}
+	wasOff := a.AsksFirst && askPower(ctx, x.Inquirer, c, a.Victim, func(i int) bool { return i == a.Method }, stragglerTime).off
 	tried, err := x.Fencer.Fence(method, c, a)
 	if err != nil && context.Cause(method) == errWitnessed {
 		x.Log("fence " + c.NodeName(a.Victim) + ": " + errWitnessed.Error())
@@ -50,7 +51,7 @@ func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config)
 	if canceled := err != nil && ctx.Err() != nil; !canceled {
 		x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
 	}
-	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
+	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil, WasOff: wasOff}
 	switch {
 	case ctx.Err() != nil && !a.Fabric:
 		return nil // the operation was canceled

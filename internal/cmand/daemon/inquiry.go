@@ -50,7 +50,7 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		ctx = fence.Periodic(ctx) // a rejected password is not sent again
 	}
 	if ev.Finding == rgmanager.FindingNone && a.Power {
-		power := askPower(ctx, x.Inquirer, c, a.About, a.Miswired, patience)
+		power := askPower(ctx, x.Inquirer, c, a.About, func(i int) bool { return !slices.Contains(a.Miswired, i) }, patience)
 		ev.DeviceAnswers = power.answers && a.Device
 		if a.Outside {
 			ev.DeviceAnswers, ev.PowerUnknown = power.answers || power.unknowable, power.whyUnknown()
@@ -69,13 +69,14 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 
 // PoweredOff reports whether all devices of any of a node's fence methods report that it is off.
 func PoweredOff(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID) bool {
-	return askPower(ctx, q, c, id, nil, powerTime).off
+	return askPower(ctx, q, c, id, func(int) bool { return true }, powerTime).off
 }
 
 // powerState is what the devices of one fence method say, or those of all.
 type powerState struct {
 	off, answers bool
 	unknowable   bool // no agent can report a status
+	on           bool // a device reports that the node has power
 	reports      bool // an answer has a state, and is no rejected login
 }
 
@@ -90,11 +91,11 @@ func (s powerState) whyUnknown() fencewait.Cause {
 	return ""
 }
 
-// askPower asks all fence methods of a node at once, so that a dead device does not delay the others. A miswired
-// method counts as silent.
-func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID, miswired []int, patience time.Duration) powerState {
+// askPower asks the selected fence methods of a node at once, so that a dead device does not delay the others. The
+// other methods count as silent.
+func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID, selected func(method int) bool, patience time.Duration) powerState {
 	node := c.NodeByID(id)
-	if node == nil || slices.Contains(c.FencedOnlyByWatchdog(), node.Name) { // there is no device that could answer
+	if q == nil || node == nil || slices.Contains(c.FencedOnlyByWatchdog(), node.Name) { // there is no device that could answer
 		return powerState{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -102,7 +103,7 @@ func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID
 	states := make([]powerState, len(node.Fence))
 	var asking sync.WaitGroup
 	for method := range states {
-		if slices.Contains(miswired, method) {
+		if !selected(method) {
 			continue
 		}
 		asking.Go(func() {
@@ -118,6 +119,7 @@ func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID
 	return powerState{
 		off:        slices.ContainsFunc(states, func(s powerState) bool { return s.off }),
 		answers:    slices.ContainsFunc(states, func(s powerState) bool { return s.answers }),
+		on:         slices.ContainsFunc(states, func(s powerState) bool { return s.on }),
 		reports:    slices.ContainsFunc(states, func(s powerState) bool { return s.reports }),
 		unknowable: !slices.ContainsFunc(states, func(s powerState) bool { return !s.unknowable }),
 	}
@@ -132,6 +134,7 @@ func stateOf(devices []cluster.DeviceState, err error) powerState {
 	reports := slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus && d.Error == "" })
 	return powerState{
 		reports:    reports,
+		on:         slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return d.On }),
 		off:        len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOn),
 		answers:    reports || slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return d.Rejected }),
 		unknowable: !slices.ContainsFunc(devices, func(d cluster.DeviceState) bool { return !d.NoStatus }),

@@ -15,6 +15,7 @@ const (
 	MayRejoin    Cause = "rejoining"
 	Unanswered   Cause = "unanswered"
 	MayBeRunning Cause = "running"
+	Unproven     Cause = "unproven"
 	Alive        Cause = "alive"
 	Powered      Cause = "powered"
 	// These replace Powered if no device has reported a state. The wait is the same.
@@ -29,6 +30,7 @@ func (c Cause) Explain() string {
 		MayRejoin:     "the cluster waits in case the node returns",
 		Unanswered:    "neither the node nor its fence device answers, as in an outage of the network",
 		MayBeRunning:  "the node may still be running its services",
+		Unproven:      "its fence device is unproven, and may have switched another host; fence_check --prove ends this wait for later failures",
 		Alive:         "the node is alive, because it still writes to the witness",
 		Powered:       "its fence device reports it on",
 		LoginRejected: "its fence device rejects the user or the password",

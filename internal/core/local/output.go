@@ -2,6 +2,7 @@ package local
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +12,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
+// ErrReplaced ends a cmand that has started from the old system disk of a replaced host.
+var ErrReplaced = errors.New("this host has been replaced: another host or system disk has since joined the cluster under its name")
+
 // applyOutput turns the replica's output into effects.
 func (c *Core) applyOutput(out replica.Output) {
 	for _, w := range out.Warn {
@@ -18,6 +22,10 @@ func (c *Core) applyOutput(out replica.Output) {
 	}
 	if out.Fatal != nil {
 		c.finish(out.Fatal)
+		return
+	}
+	if m := c.replica.Manager(); m != nil && m.Replaced(c.local, c.self.Installation) {
+		c.finish(ErrReplaced)
 		return
 	}
 	if out.Reset {

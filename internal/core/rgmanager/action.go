@@ -139,6 +139,8 @@ type (
 		Witness bool
 		// Outage is the time from the loss of the victim before which the witness proves nothing. SelfFence includes it.
 		Outage time.Duration
+		// AsksFirst asks for Fenced.WasOff.
+		AsksFirst bool
 	}
 
 	// Unfence runs all devices in a node's <unfence> section. The node answers with Unfenced.

@@ -17,8 +17,9 @@ func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	v := &n.Victim
 	m.setNodeState(id, fenceClaimed)
 	m.endWait(id)
-	if v.Fabric && m.timerRuns(outliveTimer, id) {
-		m.beginWait(id, fencewait.Wait{Cause: fencewait.MayBeRunning, AfterLoss: m.outlive(id)})
+	m.timeDeadline(id)
+	if cause := m.mayOutlive(id); cause != "" {
+		m.beginWait(id, fencewait.Wait{Cause: cause, AfterLoss: m.outlive(id)})
 	}
 	if (v.Fabric || v.Watchdog) && n.Online {
 		m.do(Evict{On: v.By, Victim: id})
@@ -41,16 +42,27 @@ func (m *Manager) outlive(id cluster.NodeID) time.Duration {
 	return max(m.Timeouts().FabricVMWait, m.outageWait(id))
 }
 
-// gone confirms the fencing of a victim that has left the corosync membership. A fabric-fenced victim is
-// still powered on, so confirmation waits until it has had time to kill its VMs (outliveTimer).
-func (m *Manager) gone(id cluster.NodeID) {
-	if m.node(id).Victim.Fabric && m.timerRuns(outliveTimer, id) {
-		return
+// mayOutlive returns why a victim may still run its services although its fence agent has succeeded, or "".
+func (m *Manager) mayOutlive(id cluster.NodeID) fencewait.Cause {
+	switch {
+	case !m.timerRuns(outliveTimer, id):
+	case m.node(id).Victim.Fabric:
+		return fencewait.MayBeRunning
+	case m.doubtsPowerOff(id):
+		return fencewait.Unproven
 	}
-	m.fencingConfirmed(id)
+	return ""
 }
 
-// outlived confirms the fencing of a fabric-fenced victim once its time to kill its VMs (outliveTimer) has
+// gone confirms the fencing of a victim that has left the corosync membership. If it may still be powered on,
+// confirmation waits until it has had time to kill its VMs (outliveTimer).
+func (m *Manager) gone(id cluster.NodeID) {
+	if m.mayOutlive(id) == "" {
+		m.fencingConfirmed(id)
+	}
+}
+
+// outlived confirms the fencing of such a victim once its time to kill its VMs (outliveTimer) has
 // expired. If the victim's corosync has rejoined in the meantime without its cmand, the victim is evicted
 // again.
 func (m *Manager) outlived(id cluster.NodeID) {
@@ -114,11 +126,16 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 	// A victim of watchdog fencing does not count as powered off: the watchdog kills the workloads, and
 	// resets the host only if that fails.
 	own := v.Watchdog
-	m.confirmDown(id, filter(m.order, func(s *service) bool { return own && m.unknownToWatchdog(s, id) })...)
-	n.ConfirmedOff, n.SelfFenced = n.ConfirmedOff && !own, own
+	if !own && !v.Fabric && !m.doubtsPowerOff(id) {
+		m.markOff(id)
+	}
+	selfFenced := own && m.protocol < featureAddedVMs
+	m.confirmDown(id, filter(m.order, func(s *service) bool { return selfFenced && m.unknownToWatchdog(s, id) })...)
+	n.ConfirmedOff, n.SelfFenced = n.ConfirmedOff && !own, selfFenced
 }
 
-// unknownToWatchdog reports whether a VM was added after a lost node had last reported it as an unmanaged guest.
+// unknownToWatchdog reports whether a VM was added after a lost node had last reported it as an unmanaged guest. Only
+// a cluster with a member of release 0.11 needs it.
 func (m *Manager) unknownToWatchdog(s *service, id cluster.NodeID) bool {
 	added := s.State == cluster.Uninitialized
 	return added && slices.ContainsFunc(m.node(id).Size.Unmanaged, func(g cluster.Guest) bool { return g.Running && "vm:"+g.Name == s.name })

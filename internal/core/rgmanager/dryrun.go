@@ -177,7 +177,9 @@ func (t *dryRun) take(actions []Action) {
 			// Ending maintenance mode can fence nodes. The dry run only lists that step.
 			t.Steps = append(t.Steps, t.m.Named(a.String()))
 		case Inquire:
-			t.Steps = append(t.Steps, t.m.Named(Fence{On: a.On, Victim: a.About}.String())+" (unless it is running the cluster)")
+			if !t.m.node(a.About).down() {
+				t.Steps = append(t.Steps, t.m.Named(Fence{On: a.On, Victim: a.About}.String())+" (unless it is running the cluster)")
+			}
 		case RebootTask:
 			if t.facts != nil {
 				t.todo = append(t.todo, a)

@@ -11,7 +11,10 @@ import (
 // evaluate considers starting every service on the eligible nodes (docs/dev/rhcs/rgmanager.md, "Events and
 // what they trigger"). The service with the lowest priority number is considered first. Among equally
 // suitable nodes, the least loaded one is preferred, and then the lowest node ID.
-func (m *Manager) evaluate() { m.considerThose(func(*service) bool { return true }) }
+func (m *Manager) evaluate() {
+	m.askAbsentNodes()
+	m.considerThose(func(*service) bool { return true })
+}
 
 // considerThose is like Manager.evaluate, but only for the services that the predicate selects.
 func (m *Manager) considerThose(which func(*service) bool) {
@@ -55,7 +58,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
 		return
 	}
-	blocked := m.Locked || m.inMaintenance() || len(online) == 0 || m.awaitsStorage(s)
+	blocked := m.Locked || m.inMaintenance() || len(online) == 0 || m.awaitsStorage(s) || len(m.unaskedAbsent(s)) > 0
 	if transitional(s.State) || m.unaccounted(s, blocked) {
 		if len(s.MayRun) > 0 {
 			m.begin(s, &job{Kind: locateOnly, Origin: s.MayRun[0], Why: reason.New(whyStateUnknown)})

@@ -140,6 +140,8 @@ type (
 		FabricFenced bool `json:"CutOff,omitempty"`
 		// LeftOff is set if the agent has run only the power-off half of a reboot. See Fence.Split.
 		LeftOff bool `json:",omitempty"`
+		// WasOff is set if the devices of the method have reported the victim off before they were switched.
+		WasOff bool `json:",omitempty" since:"19"`
 		// Witnessed is set if the witness has ended the method. See Fence.Witness.
 		Witnessed bool `json:",omitempty"`
 		// FenceNode is set if an administrator ran fence_node. Op is then zero.
@@ -315,6 +317,8 @@ type Member struct {
 	Watchdog int64
 	// Serial is that of the Intent which the node has brought along.
 	Serial Time `json:",omitempty"`
+	// Installation changes when the node's system disk or hardware is replaced. It is empty if it is unknown.
+	Installation string `json:",omitempty" since:"19"`
 }
 
 func (View) kind() string            { return "membership" }

@@ -17,6 +17,7 @@ func (t *dryRun) lose(lost, unfenced cluster.NodeIDs) {
 	}
 	for _, id := range slices.DeleteFunc(lost, unfenced.Has) {
 		t.m.addEntry(cluster.Entry{What: cluster.EntryFence, To: id})
+		t.m.markOff(id)
 		t.m.confirmDown(id)
 	}
 	t.m.finishStep()

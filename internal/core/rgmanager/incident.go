@@ -41,6 +41,9 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	if s.Emigration == emigrated {
 		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: reason.New(whyEmigrated, s.name).String()}
 	}
+	if why := m.whyUnasked(s); why != "" {
+		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: why}
+	}
 	if len(s.MayRun) > 0 {
 		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: cmp.Or(m.unmanagedCopy(s.MayRun), m.whyUnlocated(s))}
 	}
@@ -146,7 +149,7 @@ func (m *Manager) degradedCause(s *service) string {
 	return strings.TrimSuffix("non-critical resource "+s.FailedResources+" failed; "+m.lastFailure(s), "; ")
 }
 
-// unmanagedCopy explains why an added VM waits for one of these nodes although it is fenced, or returns "".
+// unmanagedCopy is whyUnasked for a cluster that has a member of release 0.11.
 func (m *Manager) unmanagedCopy(nodes cluster.NodeIDs) string {
 	for _, id := range nodes {
 		if name := m.nodeName(id); m.node(id).SelfFenced {

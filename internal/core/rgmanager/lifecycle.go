@@ -75,6 +75,7 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	outliveTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
 	absenceTimer:   {fencePending, fencing, fenceClaimed, awaitAck},
 	outageTimer:    {down},
+	absentTimer:    {down},
 	evacuateTimer:  {leaving, released},
 	busyLeaveTimer: {leaving},
 	loginTimer:     {leaving},
@@ -164,6 +165,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 	n.Restarting = n.Restarting && to != down && !to.victim()
 	n.SeenToFail = n.SeenToFail && to != down && to != dormant
 	n.ConfirmedOff, n.SelfFenced = to == down && !n.isMember(), false
+	n.WasOff = n.WasOff && to == down
 	n.LeftGuests = n.LeftGuests && to != dormant && !n.ConfirmedOff
 	n.Expelled = n.Expelled && to != down && to != dormant
 	wasMember := n.isMember()

@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -109,6 +110,9 @@ func (m *Manager) located(s *service) {
 	case s.removed:
 		j.addReason(reason.New(whyRemoved))
 		m.giveUp(s, cluster.NoService)
+	case len(s.Unasked.Without(j.Node)) > 0:
+		j.addReason(reason.Literal(cmp.Or(m.whyUnasked(s), "waiting for the service status from "+m.names(s.Unasked))))
+		m.giveUp(s, cluster.TryAgain)
 	case s.Emigration == emigrated:
 		j.addReason(reason.New(whyEmigrated, s.name))
 		m.giveUp(s, cluster.Failure)

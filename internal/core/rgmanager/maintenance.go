@@ -143,6 +143,8 @@ func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
 		return cluster.FencePending, m.names(missing) + " must rejoin or be fenced first"
 	case m.conf.CouldFormQuorum(offline):
 		return cluster.TryAgain, m.names(offline) + " could gain quorum without learning of maintenance mode and must join first"
+	case !m.Maintenance.On && m.outvotedByRestore(offline):
+		return cluster.TryAgain, m.names(offline) + " and one restored node could gain quorum without knowing of maintenance mode; start it first"
 	case len(unready) > 0:
 		return cluster.TryAgain, m.names(unready) + " must finish joining or leaving first"
 	case m.Rolling.active() != nil:
@@ -153,6 +155,14 @@ func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
 		return cluster.TryAgain, "an operation on " + m.order[busy].name + " is in progress"
 	}
 	return cluster.Success, ""
+}
+
+// outvotedByRestore reports whether the offline nodes and one member, if that is restored from a backup, could form a
+// quorum that relies on the watchdog of another member.
+func (m *Manager) outvotedByRestore(offline cluster.NodeIDs) bool {
+	members := m.nodesWhere((*node).isMember)
+	completes := func(id cluster.NodeID) bool { return m.conf.CouldFormQuorum(offline.With(id)) }
+	return m.protocol >= featureWholeMajority && len(offline) > 0 && len(members) > 1 && slices.ContainsFunc(members, completes)
 }
 
 // leaveMaintenance turns the mode off, fences the missing nodes and probes the members, so that they

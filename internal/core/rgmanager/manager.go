@@ -206,6 +206,7 @@ func (m *Manager) apply(ev Event) {
 	switch ev := ev.(type) {
 	case View:
 		m.membership(ev)
+		m.noteInstallations(ev)
 		m.markUnlisted()
 		m.updateWatchdogs()
 	case Request:

@@ -77,17 +77,37 @@ func (m *Manager) isOwnStart(s *service, ev ManualStart) bool {
 	return arrives || j.Phase == starting && j.Node == ev.From
 }
 
+// ArrivalRefusal returns "" if libvirt may migrate a VM to a node: the cluster has asked for that, or the guest comes from
+// outside. Only cmand's own migrations keep the source from resuming the guest too (I33).
+func (m *Manager) ArrivalRefusal(name string, to cluster.NodeID) string {
+	s := m.Services[name]
+	switch {
+	case !m.Quorate:
+		return m.nodeName(to) + " has no quorum"
+	case s == nil || m.isOwnStart(s, ManualStart{From: to, Incoming: true}):
+		return ""
+	case s.Emigration != "" || len(s.MayRun.Without(to)) == 0:
+		return ""
+	}
+	return "only the cluster migrates " + name + ", because a fault could otherwise run the guest twice" + m.moveAdvice(s, to)
+}
+
+func (m *Manager) moveAdvice(s *service, to cluster.NodeID) string {
+	option := map[kind]string{migrate: "--migrate", relocate: "--relocate"}[s.moveKind()]
+	return fmt.Sprintf("; to move it here, run 'clusvcadm %s %s -m %s'", option, s.name, m.nodeName(to))
+}
+
 // manualStartRefusal returns "" for a restart on the owner, and for the start of a VM that runs nowhere on the node
 // that has its newest state.
 func (m *Manager) manualStartRefusal(s *service, ev ManualStart) string {
 	here, holder := m.nodeName(ev.From), m.holder(s.name)
 	place, command := s.name+" is "+s.State.String(), fmt.Sprintf("; to start it here, run 'clusvcadm -e %s -m %s'", s.name, here)
 	if s.Owner != 0 {
-		option := map[kind]string{migrate: "--migrate", relocate: "--relocate"}[s.moveKind()]
-		place, command = place+" on "+m.nodeName(s.Owner), fmt.Sprintf("; to move it here, run 'clusvcadm %s %s -m %s'", option, s.name, here)
+		place, command = place+" on "+m.nodeName(s.Owner), m.moveAdvice(s, ev.From)
 	}
-	elsewhere := union(s.MayRun, m.blockers(s, ev.From)).Without(ev.From)
-	atRest := s.State == cluster.Disabled || s.State == cluster.Stopped
+	elsewhere := union(union(s.MayRun, s.Unasked), m.blockers(s, ev.From)).Without(ev.From)
+	failedHere := s.State == cluster.Failed && s.LastOwner == ev.From && m.protocol >= featureRepairStarts
+	atRest := s.State == cluster.Disabled || s.State == cluster.Stopped || failedHere
 	recordIsElsewhere := holder != ev.From && !m.VMRecords[s.name].Version.IsZero() && !m.holderMissing(s.name)
 	switch rival := m.DiskRival(s.name, ev.Rivals); {
 	case ev.Objection != "":

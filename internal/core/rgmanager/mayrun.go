@@ -40,6 +40,9 @@ func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
 		s.MayRun = s.MayRun.Without(id)
 		m.abandonDiskMove(s, id)
 	}
+	if why == probedThere {
+		m.markAsked(s, id)
+	}
 	if s.Want == wantStopped && len(s.MayRun) == 0 {
 		m.setWant(s, wantDisabled)
 	}

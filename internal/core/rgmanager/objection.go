@@ -29,6 +29,8 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 		return "waiting for the service status from " + m.names(blocked)
 	case len(m.unreportedVoters(s)) > 0:
 		return "waiting for the VM records from " + m.names(m.unreportedVoters(s))
+	case m.whyUnasked(s) != "":
+		return m.whyUnasked(s)
 	case m.unmanagedCopy(blocked) != "":
 		return m.unmanagedCopy(blocked)
 	case len(blocked) > 1:

@@ -42,9 +42,11 @@ func (m *Manager) reconfigure(text string) {
 		}
 	}
 	unknown := m.nodesWhere(func(n *node) bool { return !n.down() && n.State != released })
+	var added []string
 	for _, c := range m.conf.Services {
 		name := c.FullName()
 		if m.Services[name] == nil {
+			added = append(added, name)
 			m.note(0, "notice", "%s was added to the config, but I am not initializing it.", name)
 			m.Services[name] = newService()
 			m.Services[name].suspect(union(unknown, m.Orphans[name].MayRun)...)
@@ -56,6 +58,9 @@ func (m *Manager) reconfigure(text string) {
 		}
 	}
 	m.index()
+	for _, name := range added {
+		m.awaitAllNodes(m.Services[name])
+	}
 	for _, s := range removed {
 		if !s.removed && s.Job == nil && s.State == cluster.Disabled {
 			m.reinitialize(s) // the service is back in cluster.conf
@@ -95,6 +100,10 @@ func (m *Manager) dropNode(id cluster.NodeID) {
 	for name := range m.Orphans {
 		m.ruleOutOrphan(name, id, knownDown)
 	}
+	for _, s := range m.order {
+		m.markAsked(s, id)
+	}
+	m.stopTimer(absentTimer, id)
 	if gone := m.node(id); gone.fabricFenced() || gone.maybeFabricFenced() {
 		if m.RemovedFabricFenced == nil {
 			m.RemovedFabricFenced = map[cluster.NodeID]storage{}

@@ -11,6 +11,8 @@ import (
 type service struct {
 	// Added is set from the addition of a VM to cluster.conf until it runs.
 	Added bool `json:",omitempty"`
+	// Unasked lists the nodes that delay the first start of an added VM. It is replaced, and never modified.
+	Unasked cluster.NodeIDs `json:",omitempty" since:"19"`
 
 	configured
 	wanted

@@ -124,7 +124,7 @@ func (m *Manager) Incarnation(id cluster.NodeID) uint64 { return m.node(id).Inca
 // is set.
 func (m *Manager) Member(id cluster.NodeID) Member {
 	if n := m.node(id); n.isMember() {
-		return Member{Node: id, Incarnation: n.Incarnation, BootID: n.BootID, Unfenced: n.unfenced(), Watchdog: n.Watchdog}
+		return Member{Node: id, Incarnation: n.Incarnation, BootID: n.BootID, Unfenced: n.unfenced(), Watchdog: n.Watchdog, Installation: n.Installation}
 	}
 	return Member{Node: id}
 }

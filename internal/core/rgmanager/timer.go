@@ -38,7 +38,7 @@ func (w *timer) remaining(now Time) time.Duration {
 
 func (w *timer) wait(now Time) Wait {
 	kind := backoffKinds[w.Purpose]
-	if w.Purpose == inquiryTimer || w.Purpose == powerTimer { // an endless retry, like that of a start
+	if w.Purpose == inquiryTimer || w.Purpose == powerTimer || w.Purpose == absentTimer { // an endless retry, like that of a start
 		kind = UntilAttempt
 	}
 	return Wait{ID: w.Op, On: w.On, For: w.remaining(now), Backoff: kind, ReadyTimeout: w.Purpose == readyTimer}
@@ -52,8 +52,9 @@ const (
 	fenceTimer       purpose = "fence"    // pause before fencing the node, or before retrying its fence methods
 	inquiryTimer     purpose = "inquiry"  // pause before the members ask about the node again
 	powerTimer       purpose = "power"    // the same, while fence_watchdog waits
+	absentTimer      purpose = "absent"   // the same, while an added VM waits for the node
 	ringTimer        purpose = "ring"     // deadline to leave the membership after an agent reported success
-	outliveTimer     purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
+	outliveTimer     purpose = "outlive"  // time that a node needs to kill its VMs, if fencing may have left it on
 	absenceTimer     purpose = "absence"  // Timeouts.Absence, counted from the loss of the node
 	outageTimer      purpose = "outage"   // time for which a fenced node keeps its entry in OutageLimits
 	unfenceTimer     purpose = "unfence"  // pause before the node retries unfencing
@@ -181,6 +182,8 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.inquire(w.Node)
 	case powerTimer:
 		m.askPower(w.Node)
+	case absentTimer:
+		m.askAbsentNodes()
 	case ringTimer:
 		m.stillInRing(w.Node)
 	case manualFenceTimer:

@@ -43,7 +43,10 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	if to == cluster.Started || to == cluster.Disabled {
 		s.Starts = failedStarts{}
 	}
-	s.Added = s.Added && to != cluster.Started
+	if to == cluster.Started {
+		s.Added = false
+		m.markAsked(s, s.Unasked...)
+	}
 	s.StopRequested = s.StopRequested && to == cluster.Failed
 	switch s.State = to; to {
 	case cluster.Starting, cluster.Started, cluster.Recovering:

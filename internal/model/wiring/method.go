@@ -33,10 +33,6 @@ var newerNames = map[string]string{"ipaddr": "ip", "hostname": "ip", "udpport": 
 
 const ipmiPort = "623"
 
-// FailureKey is the key in cluster.Audit.Tests for a real test whose agent has failed. Such a test says nothing
-// about the wiring, and does not stand in the way of a change that may repair the login.
-func (m Method) FailureKey() string { return m.Wiring + "/agent" }
-
 // onlyQueries reports whether the BMC's privilege level is too low to switch the power.
 func (m Method) onlyQueries() bool {
 	level := ""

@@ -23,6 +23,13 @@ func (r Results) Ownership(c *conf.Config, n conf.Node, m Method) Ownership {
 	return Owner(n.Name, bmc, hosts)
 }
 
+// TestKey is the key in cluster.Audit.Tests for the real test of a method. A replaced host is untested again.
+func (r Results) TestKey(n conf.Node, m Method) string { return m.Wiring + r[n.ID].Successor }
+
+// FailureKey is that key for a real test whose agent has failed. Such a test says nothing about the wiring, and does
+// not stand in the way of a change that may repair the login.
+func (r Results) FailureKey(n conf.Node, m Method) string { return r.TestKey(n, m) + "/agent" }
+
 func (r Results) latestTest(c *conf.Config, key string) (test cluster.FenceTest) {
 	for _, tester := range c.Nodes {
 		if t := r[tester.ID].Tests[key]; t.At > test.At {
@@ -34,7 +41,7 @@ func (r Results) latestTest(c *conf.Config, key string) (test cluster.FenceTest)
 
 // agentFailure describes the latest real test of a method if its agent has failed, or returns "".
 func (r Results) agentFailure(c *conf.Config, n conf.Node, m Method) string {
-	if failed := r.latestTest(c, m.FailureKey()); failed.At > r.latestTest(c, m.Wiring).At {
+	if failed := r.latestTest(c, r.FailureKey(n, m)); failed.At > r.latestTest(c, r.TestKey(n, m)).At {
 		return fmt.Sprintf("fence method %s of %s has failed its real test: %s; repeat fence_check --prove after the repair", m.Name, n.Name, failed.Problem)
 	}
 	return ""
@@ -46,10 +53,16 @@ func (r Results) Miswired(c *conf.Config, n conf.Node, m Method) string {
 	if o := r.Ownership(c, n, m); o.Foreign && m.BMC != nil {
 		return fmt.Sprintf("fence device %s of %s %s", m.BMC.Name, n.Name, o.Problem())
 	}
-	if test := r.latestTest(c, m.Wiring); test.Problem != "" {
+	if test := r.latestTest(c, r.TestKey(n, m)); test.Problem != "" {
 		return fmt.Sprintf("fence method %s of %s has failed its real test: %s", m.Name, n.Name, test.Problem)
 	}
 	return ""
+}
+
+// Switches reports whether a method is known to reach its own node, so that its success can be believed.
+func (r Results) Switches(c *conf.Config, n conf.Node, m Method) bool {
+	tested := r.latestTest(c, r.TestKey(n, m)).At != 0
+	return r.Miswired(c, n, m) == "" && (tested || r.Ownership(c, n, m).Proven)
 }
 
 // Judge reports whether a method is proven to switch its node, or else why it is known not to.
@@ -59,7 +72,7 @@ func (r Results) Judge(c *conf.Config, n conf.Node, m Method) (proven bool, defe
 		return false, defect
 	case m.onlyQueries():
 		return false, fmt.Sprintf("fence device %s of %s cannot switch the power with its privlvl; use operator or administrator", m.BMC.Name, n.Name)
-	case r.latestTest(c, m.Wiring).At != 0:
+	case r.latestTest(c, r.TestKey(n, m)).At != 0:
 		return true, ""
 	case r.Ownership(c, n, m).Proven:
 		return !m.untoldPrivilege, ""

@@ -29,8 +29,8 @@ func TestVerdictOutlastsSpelling(t *testing.T) {
 	}{
 		{`ipaddr="x" ipport="623"`, tests{m.Wiring: failed}, 1},
 		{`ip="x" ipport="624"`, tests{m.Wiring: failed}, 0},
-		{`ip="x"`, tests{m.Wiring: {At: 1}, m.FailureKey(): failed}, 1},
-		{`ip="x"`, tests{m.Wiring: {At: 3}, m.FailureKey(): failed}, 0},
+		{`ip="x"`, tests{m.Wiring: {At: 1}, Results{}.FailureKey(conf.Node{}, m): failed}, 1},
+		{`ip="x"`, tests{m.Wiring: {At: 3}, Results{}.FailureKey(conf.Node{}, m): failed}, 0},
 		{`ip="x" privlvl="USER"`, tests{m.Wiring: {At: 1}}, 1},
 		{`ip="x" privlvl="operator"`, nil, 0},
 	} {

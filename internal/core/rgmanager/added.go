@@ -1,0 +1,113 @@
+package rgmanager
+
+import (
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// A node that was offline when a VM was added may run that VM. Neither its watchdog nor the stop of its cmand ends it.
+//
+//	An added VM first starts when every node has reported it absent, or is off.
+//
+// service.Unasked holds the remaining nodes. They do not delay the adoption of a VM that runs on a member.
+
+// absentPause is the time between two inquiries about such a node.
+const absentPause = 30 * time.Second
+
+// awaitAllNodes begins that wait for an added service.
+func (m *Manager) awaitAllNodes(s *service) {
+	if m.protocol >= featureAddedVMs && s.hasGuest() {
+		s.Unasked = slices.Clone(m.nodeIDs())
+	}
+}
+
+// markAsked ends the wait of an added VM for some nodes.
+func (m *Manager) markAsked(s *service, ids ...cluster.NodeID) {
+	if len(s.Unasked) == 0 {
+		return
+	}
+	s.Unasked = filter(s.Unasked, func(id cluster.NodeID) bool { return !slices.Contains(ids, id) })
+	if len(s.Unasked) == 0 {
+		m.intentChanged()
+	}
+}
+
+// markOff records that a host has just been found off, so that it runs no added VM either.
+func (m *Manager) markOff(id cluster.NodeID) {
+	m.node(id).WasOff = m.protocol >= featureAddedVMs
+	for _, s := range m.order {
+		m.markAsked(s, id)
+	}
+}
+
+// unaskedNodes returns the nodes for which any added VM waits.
+func (m *Manager) unaskedNodes() (ids cluster.NodeIDs) {
+	for _, s := range m.order {
+		ids = union(ids, s.Unasked)
+	}
+	return ids
+}
+
+// unaskedAbsent returns the nodes for which an added VM waits, and which no search reaches.
+func (m *Manager) unaskedAbsent(s *service) cluster.NodeIDs {
+	return filter(s.Unasked, func(id cluster.NodeID) bool { return m.node(id).down() })
+}
+
+// askAbsentNodes finds out whether the nodes that delay an added VM are off. A host may have booted since it was off.
+func (m *Manager) askAbsentNodes() {
+	for _, id := range m.unaskedNodes() {
+		if n := m.node(id); m.Quorate && n.down() && !m.timerRuns(absentTimer, id) {
+			op := m.startTimer(absentPause, absentTimer, id)
+			m.do(Inquire{Op: op, On: m.lowestMember(), About: id, Power: !n.WasOff, Miswired: m.miswiredMethods(id)})
+		}
+	}
+}
+
+// absentInquired handles the answer to askAbsentNodes.
+func (m *Manager) absentInquired(ev Inquired) {
+	n := m.node(ev.About)
+	current := m.Quorate && ev.Op.N > n.Incarnation && m.unaskedNodes().Has(ev.About)
+	stillOff := ev.Finding == FindingNone && n.WasOff
+	if current && (stillOff || ev.Finding == FindingOff) {
+		m.markOff(ev.About)
+		m.evaluate()
+	}
+}
+
+// whyUnasked explains the wait of an added VM, or returns "".
+func (m *Manager) whyUnasked(s *service) string {
+	absent := m.unaskedAbsent(s)
+	if len(absent) == 0 {
+		return ""
+	}
+	name := m.nodeName(absent[0])
+	return "the VM may be running on " + name + ", which has been offline since it was added; start cmand there; " + cluster.AckAdvice(name)
+}
+
+// storedUnasked returns the value of Intent.Unasked.
+func (m *Manager) storedUnasked() map[string]cluster.NodeIDs {
+	if m.protocol < featureAddedVMs {
+		return nil
+	}
+	all := map[string]cluster.NodeIDs{}
+	for _, s := range m.order {
+		if s.hasGuest() && !s.removed {
+			all[s.name] = s.Unasked
+		}
+	}
+	return all
+}
+
+// restoreUnasked adopts Intent.Unasked. A VM without an entry was added to the file of a stopped cluster.
+func (m *Manager) restoreUnasked(s *service, stored map[string]cluster.NodeIDs) {
+	if m.protocol < featureAddedVMs || stored == nil {
+		return
+	}
+	unasked, known := stored[s.name]
+	s.Unasked = filter(unasked, m.lists)
+	if !known {
+		m.awaitAllNodes(s)
+	}
+}

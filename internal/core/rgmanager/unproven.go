@@ -1,0 +1,60 @@
+package rgmanager
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
+)
+
+// A fence device with a mistyped address reports success after it has switched another host.
+//
+//	A power-off by an unproven device counts only at the victim's own deadline, as fabric fencing does.
+//
+// The wait is needless if a device has reported the victim off beforehand, or if fence_node has ended its membership.
+// victim.SeenOff records either.
+
+// ProvenMethods returns the indexes of the methods that are known to switch the power of their own node.
+func (m *Manager) ProvenMethods(id cluster.NodeID) (indexes []int) {
+	n, known := conf.Node{ID: id, Name: m.nodeName(id), Fence: m.methods(id)}, m.knownAudits()
+	for _, method := range wiring.PowerMethods(m.conf, n) {
+		if known.Switches(m.conf, n, method) && !m.saysOff(id, n.Fence[method.Index]) {
+			indexes = append(indexes, method.Index)
+		}
+	}
+	return indexes
+}
+
+// doubtedMethods returns the indexes of the methods for whose success that rule waits. Scenarios have no audits.
+func (m *Manager) doubtedMethods(id cluster.NodeID) (indexes []int) {
+	if m.protocol < featureUnprovenFencing || !m.conf.DoubtsUnprovenFencing() || len(m.knownAudits()) == 0 {
+		return nil
+	}
+	proven := m.ProvenMethods(id)
+	for _, method := range wiring.PowerMethods(m.conf, conf.Node{Fence: m.methods(id)}) {
+		if !slices.Contains(proven, method.Index) {
+			indexes = append(indexes, method.Index)
+		}
+	}
+	return indexes
+}
+
+// timeDeadline starts the timer for the deadline of a victim, once that may be needed.
+func (m *Manager) timeDeadline(id cluster.NodeID) {
+	if v := &m.node(id).Victim; !v.Timed && len(m.doubtedMethods(id)) > 0 {
+		v.Timed = true
+		m.startTimer(m.outlive(id), outliveTimer, id)
+	}
+}
+
+// doubtsPowerOff reports whether the success of a victim's current method would not show that it is off.
+func (m *Manager) doubtsPowerOff(id cluster.NodeID) bool {
+	v := m.node(id).Victim
+	return !v.SeenOff && slices.Contains(m.doubtedMethods(id), v.Method)
+}
+
+// markSeenOff sets victim.SeenOff.
+func (m *Manager) markSeenOff(id cluster.NodeID, seen bool) {
+	m.node(id).Victim.SeenOff = seen && m.protocol >= featureUnprovenFencing
+}
