@@ -11,7 +11,7 @@ import (
 
 // undefineScript removes the start guard, and undefines the VMs that stdin lists. It prints the names
 // of those that remain. A definition on another file system than /etc may be shared with the members, and stays.
-const undefineScript = `[ ! -e "$s/guard.json" ] || rm -f /etc/libvirt/hooks/qemu.d/fangnetz
+const undefineScript = `[ ! -e "$s/guard.json" ] || rm -f /etc/libvirt/hooks/qemu.d/fangnetz /etc/libvirt/hooks/daemon.d/fangnetz
 while read -r name; do
 	file=/etc/libvirt/qemu/$name.xml
 	[ -e "$file" ] || continue

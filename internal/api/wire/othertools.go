@@ -60,6 +60,7 @@ type ManualStart struct {
 	Objection string   `json:"objection,omitempty"` // why the domain must not start anywhere
 	Rivals    []string `json:"rivals,omitempty"`    // other services that have one of its disks
 	Incoming  bool     `json:"incoming,omitempty"`  // libvirt has announced a migration of the domain
+	Arrives   bool     `json:"arrives,omitempty"`   // the question is about that migration, and not about a start
 	Borrows   bool     `json:"borrows,omitempty"`   // the objection does not apply while all rivals are disabled
 }
 

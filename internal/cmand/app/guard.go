@@ -46,6 +46,9 @@ func guardCommand(p *paths, stdout io.Writer) *cli.Command {
 				return usage
 			}
 			name := strings.TrimPrefix(c.Args().First(), "vm:")
+			if owner := runningOn(c.Context, *p, name); owner != "" {
+				return fmt.Errorf("cannot allow the start: %s runs on %s; stop it there first, or use clusvcadm", name, owner)
+			}
 			if err := startGuard(*p).Allow(name, server.OwnUser()); err != nil {
 				return fmt.Errorf("cannot allow the start: %w", err)
 			}
@@ -65,14 +68,63 @@ func guardCommand(p *paths, stdout io.Writer) *cli.Command {
 		Name: "arrival", Hidden: true, HideHelpCommand: true, OnUsageError: onUsageError,
 		Action: func(c *cli.Context) error {
 			definition, _ := io.ReadAll(os.Stdin) // a domain that cannot be read has no devices to compare
-			return startGuard(*p).CheckArrival(c.Args().First(), string(definition))
+			return admitArrival(c.Context, *p, c.Args().First(), string(definition))
 		},
 	}
+	restart := &cli.Command{Name: "restart", Hidden: true, Action: func(*cli.Context) error { return hypervisor.KeepPaused(p.runDir) }}
 	return &cli.Command{
 		Name: "guard", Usage: "override the start guard in an emergency", HideHelpCommand: true,
 		Description: "Example:\n  cmand guard allow vm:web",
-		Subcommands: []*cli.Command{allow, hook, arrival}, OnUsageError: onUsageError, Action: func(*cli.Context) error { return usage },
+		Subcommands: []*cli.Command{allow, hook, arrival, restart}, OnUsageError: onUsageError, Action: func(*cli.Context) error { return usage },
 	}
+}
+
+// runningOn returns the member on which a VM runs by the status of any quorate node, or "". It asks all nodes, because an
+// override is mostly needed where cmand does not work.
+func runningOn(ctx context.Context, p paths, name string) string {
+	ctx, cancel := context.WithTimeout(ctx, guardTime)
+	defer cancel()
+	service := "vm:" + name
+	if start := startGuard(p).Examine(name, ""); start != nil {
+		service = start.Service
+	}
+	clients := append(peerClients(ctx, p), wire.New(p.socket))
+	owners := make(chan string, len(clients))
+	for _, client := range clients {
+		go func() {
+			st, _ := client.Status(ctx) // a node that does not answer knows of no owner
+			owner := st.Member(st.Service(service).Owner)
+			if !st.Quorate || !owner.Online || owner.QuorumDevice {
+				owner.Name = ""
+			}
+			owners <- owner.Name
+		}()
+	}
+	for range clients {
+		if owner := <-owners; owner != "" {
+			return owner
+		}
+	}
+	return ""
+}
+
+// admitArrival returns an error if libvirt must not receive a migrating domain.
+func admitArrival(ctx context.Context, p paths, name, definition string) error {
+	guard := startGuard(p)
+	start := guard.Examine(name, definition)
+	if err := guard.CheckArrival(name, definition); err != nil || start == nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, guardTime)
+	defer cancel()
+	a, err := wire.New(p.socket).ManualStart(ctx, wire.ManualStart{Service: start.Service, Incoming: true, Arrives: true})
+	if err != nil {
+		a.Problem = fmt.Sprintf("cmand does not answer on the target (%s); start it, and use 'clusvcadm --migrate %s'", wire.SystemError(err), start.Service)
+	}
+	if a.Problem == "" || guard.TakeOverride(name) {
+		return nil
+	}
+	return errors.New("the cluster refuses this migration: " + a.Problem)
 }
 
 // describeLastRun prints what an administrator needs to start a VM by hand on its current data.

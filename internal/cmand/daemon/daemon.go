@@ -320,7 +320,7 @@ func New(o Options, config string) *Daemon {
 	}
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, witness: o.Witness, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
-	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner, witness: o.Witness, endClaim: o.EndClaim}
+	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner, inquirer: o.Inquirer, witness: o.Witness, endClaim: o.EndClaim}
 	if o.Logins != nil {
 		o.Logins.Share = func(ctx context.Context, login fence.Login) {
 			l.broadcastUnreplicated(ctx, unreplicated{Login: &login})

@@ -2,15 +2,17 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 	"fangnetz/internal/sys/wait"
 )
 
-// An administrator's override claims that an absent node is off. The witness of a pair can disprove that.
+// An administrator's override claims that an absent node is off. A proven BMC or the witness of a pair can disprove that.
 
 // slowReads allows for a busy witness, whose read time does not count as the other node's silence.
 const slowReads = 5 * time.Second
@@ -34,17 +36,36 @@ func disproved(code wire.Code, node string) error {
 	return &wire.Refusal{Code: code, Message: node + " is running, because it still writes to the witness; repair the cluster network, or switch that node off first"}
 }
 
-// checkOff returns a refusal if the witness shows that a node is not off.
+// checkOff returns a refusal if a proven BMC or the witness shows that a node is not off.
 func (f *fenceCommands) checkOff(ctx context.Context, c *conf.Config, node conf.Node) error {
-	if node.ID == f.self || !stillWrites(ctx, f.witness, c) {
+	if node.ID == f.self {
 		return nil
+	}
+	var refusal error
+	if f.hasPower(ctx, c, node.ID) {
+		refusal = &wire.Refusal{Code: wire.NotWaiting, Message: "the BMC of " + node.Name + " reports it on; switch that node off first, or run fence_node " + node.Name}
+	} else if stillWrites(ctx, f.witness, c) {
+		refusal = disproved(wire.NotWaiting, node.Name)
 	}
 	member := false
 	f.query(ctx, func() { member = f.core.View().Members.Has(node.ID) })
-	if member {
+	if refusal != nil && member {
 		return &wire.Refusal{Code: wire.NotWaiting, Message: "node " + node.Name + " is not waiting to be fenced"}
 	}
-	return disproved(wire.NotWaiting, node.Name)
+	return refusal
+}
+
+// hasPower reports whether a proven BMC reports a node on. The outlet of a PDU is also on for a host that is off.
+func (f *fenceCommands) hasPower(ctx context.Context, c *conf.Config, id cluster.NodeID) bool {
+	var proven []int
+	f.query(ctx, func() {
+		if m := f.core.Manager(); m != nil {
+			proven = m.ProvenMethods(id)
+		}
+	})
+	bmcs := slices.DeleteFunc(wiring.PowerMethods(c, *c.NodeByID(id)), func(m wiring.Method) bool { return m.BMC == nil || !slices.Contains(proven, m.Index) })
+	selected := func(i int) bool { return slices.ContainsFunc(bmcs, func(m wiring.Method) bool { return m.Index == i }) }
+	return askPower(ctx, f.inquirer, c, id, selected, stragglerTime).on
 }
 
 // checkPeerOff returns a refusal if a change of the votes would let this node continue without a peer that is running.

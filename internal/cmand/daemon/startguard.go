@@ -25,6 +25,8 @@ const (
 	overridePoll = 5 * time.Second
 	// rereadInterval is how often the guard's index follows changed XML files and links.
 	rereadInterval = 5 * time.Minute
+	// arrivalTime is how long a migration to this node waits for the cluster's order.
+	arrivalTime = 2 * time.Second
 )
 
 // startGuard keeps a second guest off a VM's disks, whether cmand or another program starts it.
@@ -71,6 +73,7 @@ func (g *startGuard) keepGuard(ctx context.Context) {
 		case c.StartGuard && (outdated || !g.hook.Installed()):
 			err = g.hook.Install(vms, func() error { _, err := g.libvirt.List(ctx); return err })
 		}
+		err = errors.Join(err, g.hook.InstallRestartHook())
 		if reread {
 			read = time.Now()
 		}
@@ -111,6 +114,9 @@ func (g *startGuard) recordOverrides(ctx context.Context) {
 
 // ManualStart implements wire.ToolBackend. libvirt waits for the answer, so this must not call libvirt.
 func (g *startGuard) ManualStart(ctx context.Context, r wire.ManualStart) (wire.Answer, error) {
+	if r.Arrives {
+		return g.judgeArrival(ctx, r.Service), nil
+	}
 	if r.Objection == "" && !r.Incoming {
 		r.Objection = g.usedByMember(ctx, r.Service)
 	}
@@ -119,6 +125,26 @@ func (g *startGuard) ManualStart(ctx context.Context, r wire.ManualStart) (wire.
 			Borrows: r.Borrows && !g.mixedReleases()}
 	})
 	return wire.Answer{Result: reply.Result, Owner: reply.Owner, Problem: reply.Problem}, err
+}
+
+// judgeArrival answers from this node's replica, which may learn of a migration later than its source.
+func (g *startGuard) judgeArrival(ctx context.Context, service string) wire.Answer {
+	ctx, cancel := context.WithTimeout(ctx, arrivalTime)
+	defer cancel()
+	why := "this node has not joined the cluster"
+	for {
+		g.query(ctx, func() {
+			if m := g.core.Manager(); m != nil {
+				why = m.ArrivalRefusal(service, g.self)
+			}
+		})
+		if why == "" {
+			return wire.Answer{}
+		}
+		if wait.Sleep(ctx, arrivalTime/100) != nil {
+			return wire.Answer{Result: cluster.Failure, Problem: why}
+		}
+	}
 }
 
 // checkDisks returns an error if another managed VM uses a disk of a VM that this node is about to start.

@@ -16,7 +16,7 @@ import (
 
 // This file resumes or ends the copy that an interrupted migration leaves paused on its source.
 
-func (h *Host) switchoverDir() string { return filepath.Join(h.runDir, "migrations") }
+func switchoverDir(runDir string) string { return filepath.Join(runDir, "migrations") }
 
 // beginSwitchover records that a running VM is about to migrate. The caller must call Host.settle afterwards.
 func (h *Host) beginSwitchover(ctx context.Context, here *conn, name string) (*switchover, error) {
@@ -33,23 +33,22 @@ func (h *Host) beginSwitchover(ctx context.Context, here *conn, name string) (*s
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.file = filepath.Join(h.switchoverDir(), journalName(name))
-	if err := errors.Join(os.MkdirAll(h.switchoverDir(), 0o700), s.store(cluster.HandoverPending)); err != nil {
+	s.file = filepath.Join(switchoverDir(h.runDir), journalName(name))
+	if err := errors.Join(os.MkdirAll(switchoverDir(h.runDir), 0o700), s.store(cluster.HandoverPending)); err != nil {
 		h.switchovers.Delete(name)
 		return nil, err
 	}
-	go h.keepPaused(s, here.pidDir, name, id)
 	return s, nil
 }
 
 // settleInterrupted settles the migrations during which an earlier cmand has died.
 func (h *Host) settleInterrupted() {
-	entries, _ := os.ReadDir(h.switchoverDir()) // it is missing after a boot
+	entries, _ := os.ReadDir(switchoverDir(h.runDir)) // it is missing after a boot
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") { // an unfinished write
 			continue
 		}
-		file := filepath.Join(h.switchoverDir(), e.Name())
+		file := filepath.Join(switchoverDir(h.runDir), e.Name())
 		j, err := readSwitchoverJournal(file)
 		if err != nil || j.Format != switchoverFormat {
 			h.note("", fmt.Sprintf("%s:1: not a migration in format %d; if its VM is paused here, do not resume it", file, switchoverFormat))
@@ -57,7 +56,6 @@ func (h *Host) settleInterrupted() {
 		}
 		s := newSwitchover(file, j)
 		h.switchovers.Store(j.VM, s)
-		go h.keepPaused(s, pidDirOf(j.URI), j.VM, j.ID)
 		h.settle(s)
 	}
 }

@@ -2,11 +2,11 @@ package hypervisor
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"time"
 )
 
 // A libvirtd that is told to exit records its open migrations as canceled, and can then hang until it is killed. Its
@@ -20,24 +20,19 @@ import (
 const (
 	canceledPhase    = "phase='confirm3_cancelled'"
 	transferredPhase = "phase='perform3_done'     " // of the same length
-	// phasePoll is shorter than the start of a libvirtd.
-	phasePoll = 20 * time.Millisecond
 )
 
-// keepPaused watches the status file of a copy from its handover until it is settled.
-func (h *Host) keepPaused(s *switchover, dir, name string, id uint) {
-	for dir != "" && !h.isClosed() {
-		if !s.handover().SourceMayResume() {
-			if err := undoCancellation(filepath.Join(dir, name+".xml"), id); err != nil {
-				h.noteOnce(name, "cannot keep the next libvirtd from resuming the copy that was handed over: "+err.Error())
-			}
-		}
-		select {
-		case <-s.settled:
-			return
-		case <-time.After(phasePoll):
+// KeepPaused corrects the status files of the copies that were handed over. libvirtd has it called at its start, so
+// it needs no running cmand.
+func KeepPaused(runDir string) (err error) {
+	entries, _ := os.ReadDir(switchoverDir(runDir)) // it is missing after a boot
+	for _, e := range entries {
+		j, unread := readSwitchoverJournal(filepath.Join(switchoverDir(runDir), e.Name())) // the next cmand reports that
+		if dir := pidDirOf(j.URI); unread == nil && dir != "" && !j.Handover.SourceMayResume() {
+			err = errors.Join(err, undoCancellation(filepath.Join(dir, j.VM+".xml"), j.ID))
 		}
 	}
+	return err
 }
 
 // undoCancellation writes in place, so it needs no free space. libvirtd replaces the whole file, so it loses no update.

@@ -22,7 +22,7 @@ func (p *pair) wantSettled(t *testing.T, name string) {
 	t.Helper()
 	p.goOn()
 	eventually(t, "the cleanup", func() error {
-		if left, _ := os.ReadDir(p.host.switchoverDir()); len(left) > 0 {
+		if left, _ := os.ReadDir(switchoverDir(p.host.runDir)); len(left) > 0 {
 			return fmt.Errorf("left: %v", left)
 		}
 		return nil

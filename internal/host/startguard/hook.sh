@@ -24,11 +24,7 @@ uptime() {
 
 case $2 in
 migrate)
-	definition=$(cat)
-	case $definition in
-	*"<source dev="* | *"<source file='/dev/"* | *"<source pool="*) printf '%s\n' "$definition" | ask arrival || exit ;;
-	esac
-	# libvirt next calls "prepare", which does not tell a migration from a start.
+	# libvirt next calls "prepare", which does not tell a migration from a start. An offline migration skips that step.
 	[ -d "$dir/incoming" ] || mkdir -p "$dir/incoming"
 	uptime
 	echo "$now" >"$mark"
@@ -43,6 +39,7 @@ prepare)
 		rm -f "$mark"
 		decide --incoming
 	fi
+	ask arrival || exit
 	;;
 started)
 	[ -e "$mark" ] || exit 0

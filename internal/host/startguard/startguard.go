@@ -1,6 +1,6 @@
 // Package startguard keeps libvirt from starting a managed VM where the cluster does not allow it. cmand installs a
-// libvirt hook (hook.sh) and an index of the managed VMs. The hook admits cmand's own starts, migrations and
-// unrelated guests without asking cmand. It refuses every other start, unless cmand allows it.
+// libvirt hook (hook.sh) and an index of the managed VMs. The hook admits cmand's own starts and unrelated guests
+// without asking cmand. It refuses every other start and incoming migration, unless cmand allows it.
 package startguard
 
 import (
@@ -24,11 +24,17 @@ import (
 // HookFile is the hook. libvirt runs it after a site's /etc/libvirt/hooks/qemu.
 const HookFile = "/etc/libvirt/hooks/qemu.d/fangnetz"
 
+// RestartHookFile runs when libvirtd starts, before it reads its status files. See hypervisor.KeepPaused.
+const RestartHookFile = "/etc/libvirt/hooks/daemon.d/fangnetz"
+
 // StepVariable tells the program that the hook runs which step of a start libvirt has reached.
 const StepVariable = "GUARD_STEP"
 
 //go:embed hook.sh
 var hookScript string
+
+//go:embed restart.sh
+var restartScript string
 
 const fileFormat = 1
 
@@ -61,12 +67,12 @@ func (g Guard) readIndex() ([]diskuse.VM, error) {
 	return i.VMs, err
 }
 
-func (g Guard) script() string {
+func (g Guard) expand(script string) []byte {
 	var words []string
 	for _, word := range g.Command {
 		words = append(words, cluster.ShellWord(word))
 	}
-	return strings.NewReplacer("@DIR@", cluster.ShellWord(g.runFile()), "@ROOT@", g.Root, "@PROGRAM@", words[0], "@COMMAND@", strings.Join(words, " ")).Replace(hookScript)
+	return []byte(strings.NewReplacer("@DIR@", cluster.ShellWord(g.runFile()), "@ROOT@", g.Root, "@PROGRAM@", words[0], "@COMMAND@", strings.Join(words, " ")).Replace(script))
 }
 
 // WriteIndex lists the managed VMs, unless the index is current. The checks before a write to a device read it even if
@@ -86,13 +92,12 @@ func (g Guard) Install(vms []diskuse.VM, awaitLibvirt func() error) error {
 	if err := g.WriteIndex(vms); err != nil {
 		return err
 	}
-	hook, unloaded := g.Root+HookFile, g.runFile("unloaded")
-	if !hasContent(hook, []byte(g.script())) || !g.Installed() {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(hook), 0o755), writeFile(unloaded, nil)); err != nil {
+	hook, script, unloaded := g.Root+HookFile, g.expand(hookScript), g.runFile("unloaded")
+	if !isHook(hook, script) {
+		if err := writeFile(unloaded, nil); err != nil {
 			return err
 		}
-		// libvirt runs every executable file in the directory, so the temporary file must not be one.
-		if err := errors.Join(removeFile(hook), atomicfile.Replace(hook, []byte(g.script()), 0o644), os.Chmod(hook, 0o755)); err != nil {
+		if err := writeHook(hook, script); err != nil {
 			return err
 		}
 	}
@@ -105,10 +110,28 @@ func (g Guard) Install(vms []diskuse.VM, awaitLibvirt func() error) error {
 	return os.Remove(unloaded)
 }
 
+// InstallRestartHook writes that hook, unless it is current. It does not depend on start_guard.
+func (g Guard) InstallRestartHook() error {
+	hook, script := g.Root+RestartHookFile, g.expand(restartScript)
+	if isHook(hook, script) {
+		return nil
+	}
+	return writeHook(hook, script)
+}
+
 // Installed reports whether the hook exists and is executable.
-func (g Guard) Installed() bool {
-	info, err := os.Stat(g.Root + HookFile)
+func (g Guard) Installed() bool { return isExecutable(g.Root + HookFile) }
+
+func isExecutable(file string) bool {
+	info, err := os.Stat(file)
 	return err == nil && info.Mode()&0o100 != 0
+}
+
+func isHook(file string, script []byte) bool { return hasContent(file, script) && isExecutable(file) }
+
+// writeHook keeps its temporary file from being executable, because libvirt runs every such file in the directory.
+func writeHook(file string, script []byte) error {
+	return errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), removeFile(file), atomicfile.Replace(file, script, 0o644), os.Chmod(file, 0o755))
 }
 
 // reloadLibvirt makes a running daemon look for hooks, which it otherwise does only at its start.

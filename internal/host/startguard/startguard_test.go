@@ -68,11 +68,12 @@ func TestHook(t *testing.T) {
 		"!prepare stopped release",
 		"reconnect",
 		"begin prepare start started end !prepare",
-		"migrate prepare start migration started !prepare",
-		"migrate prepare release !prepare",
+		"migrate !prepare start migration started !prepare",
+		"migrate !prepare release !prepare",
+		"migrate", // an offline migration
 		"migrate restore !prepare",
 		"migrate define !prepare",
-		"migrate prepare start boot !started",
+		"migrate !prepare start boot !started",
 		"migrate begin prepare boot started",
 	} {
 		g := installed(t)

@@ -2,7 +2,6 @@ package startguard
 
 import (
 	"os/exec"
-	"strings"
 	"testing"
 
 	"fangnetz/internal/testing/stored"
@@ -18,12 +17,15 @@ func TestHookAdmitsStartsAfterADowngrade(t *testing.T) {
 	for status, admitted := range map[string]bool{"64": true, "1": false} {
 		g.Command = []string{"/bin/sh", "-c", "exit " + status}
 		must(t, g.Install(nil, nil))
-		for _, phase := range []string{"prepare", "migrate"} {
-			hook := exec.Command("sh", g.Root+HookFile, "web"+status, phase, "begin", "-")
-			hook.Stdin = strings.NewReader("<source dev='/dev/sdb'/>")
-			if err := hook.Run(); (err == nil) != admitted {
-				t.Errorf("%s, while cmand exits with %s: %v", phase, status, err)
+		for _, before := range []string{"reconnect", "migrate"} {
+			must(t, exec.Command("sh", g.Root+HookFile, "web"+status, before, "begin", "-").Run())
+			if err := exec.Command("sh", g.Root+HookFile, "web"+status, "prepare", "begin", "-").Run(); (err == nil) != admitted {
+				t.Errorf("prepare after %s, while cmand exits with %s: %v", before, status, err)
 			}
+		}
+		must(t, g.InstallRestartHook())
+		if out, err := exec.Command(g.Root+RestartHookFile, "-", "start", "-", "start").CombinedOutput(); err != nil {
+			t.Errorf("the start of libvirtd, while cmand exits with %s: %v, %q", status, err, out)
 		}
 	}
 }

@@ -73,6 +73,7 @@ func TestArticle(t *testing.T) {
 		WatchdogTimeout:    10 * time.Second,
 		ShutdownPolicy:     "stop",
 		ShutdownTimeout:    5 * time.Minute,
+		StartGuard:         true,
 		BusyTimeout:        time.Hour,
 		Secrets:            got.Secrets, // TestSecretsAreHidden
 	}
@@ -121,6 +122,7 @@ func TestEverySettingIsRead(t *testing.T) {
 		ShutdownPolicy:     "migrate",
 		ShutdownTimeout:    90 * time.Second,
 		ShutdownTimeoutSet: true,
+		StartGuard:         true,
 		BusyTimeout:        time.Hour,
 		Services: []Service{
 			{Type: "vm", Name: "v", Resources: []string{"vm:v"}, Exclusive: 1, Recovery: "relocate", MaxRestarts: 3, RestartExpire: 5 * time.Minute,

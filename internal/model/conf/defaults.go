@@ -41,6 +41,7 @@ func defaults() settings {
 			WatchdogTimeout:    timing.DeviceTimeout,
 			ShutdownPolicy:     ShutdownStop,
 			ShutdownTimeout:    300 * time.Second,
+			StartGuard:         true,
 			BusyTimeout:        time.Hour,
 		},
 		node: Node{Votes: 1}, // docs/dev/rhcs/cluster.conf.md, "clusternodes, clusternode, altname"

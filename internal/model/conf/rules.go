@@ -182,7 +182,7 @@ var rmRules = []Rule{
 				"Any value but 0 also makes the cluster retry a service whose start has lacked a device or a link.", Extension},
 			{"fault_fencing", Flag, "", "0", "Extends fault_timeout to disk requests that hang, to a QEMU that cannot be destroyed and to a service that cannot be stopped. The node's healthy VMs are migrated, " +
 				"and then the node is fenced. Nodes are fenced one at a time, and never at the cost of quorum or of a guest that has nowhere to go. A stop that an administrator has requested never leads to fencing.", Extension},
-			{"start_guard", Flag, "", "0", "Install a libvirt hook on each node that refuses to start a managed VM where the cluster does not allow it.", Extension},
+			{"start_guard", Flag, "", "1", "Install a libvirt hook on each node that refuses to start or migrate a managed VM where the cluster does not allow it.", Extension},
 			{"busy_timeout", Number, "s", "3600", "Time for which a drain or a shutdown waits for a VM that has a libvirt job, frozen file systems or a hold.", Extension},
 			{"guest_shutdown", "restart|disable", "", "restart", "What happens to a VM whose guest powers itself off. With restart, its recovery policy applies. With disable, it stays off until you run clusvcadm -e.", Extension},
 			{"drbd", "manual|manage", "", "manual", "With manage, cmand brings up the DRBD resources that are disks of VMs, and makes each Primary where its VM runs; see cluster-storage(5).", Extension},
