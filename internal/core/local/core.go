@@ -83,6 +83,7 @@ type Core struct {
 	fencing   map[rgmanager.Op]*Task   // running Fence and PowerOn tasks
 	probing   *Task                    // the latest probe, running or waiting
 	found     []string                 // the services that the latest probe has found, except VMs that have ended since
+	presumed  []string                 // the Starting of the latest probe
 	probedOp  rgmanager.Op             // of that probe, unless libvirtd did not respond
 	askedAt   time.Time                // when the first probe was ordered that libvirtd has yet to answer
 	probedAt  time.Time                // when that probe ended, or when the running one was ordered

@@ -105,6 +105,7 @@ func (c *Core) stepAside() {
 		return
 	}
 	ev := rgmanager.Unsaved{Op: c.probedOp, Node: c.local, Running: c.found, Stored: c.records.stored}
+	ev.Seen = slices.DeleteFunc(slices.Clone(c.found), func(name string) bool { return slices.Contains(c.presumed, name) })
 	if !c.replica.Manager().AwaitsUnsaved(ev) {
 		return
 	}

@@ -69,6 +69,7 @@ func (c *Core) endProbe(t *Task, a rgmanager.Probe, ev rgmanager.Event) bool {
 		return false
 	}
 	c.probing, c.found, c.probedOp, c.probedAt = nil, slices.Clone(probed.Running), a.Op, c.now
+	c.presumed = probed.Starting
 	if probed.VMsUnknown {
 		c.probedOp = rgmanager.Op{}
 	}

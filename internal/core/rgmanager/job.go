@@ -105,7 +105,7 @@ type job struct {
 
 	// Awaiting lists the queried nodes that have not answered yet. RunningOn lists those that run the
 	// service, and Unknown those that could not tell whether they run it. All three are only used in the
-	// phases finding and settling.
+	// phases finding and settling. A job of kind look does not ask the nodes with which RunningOn begins.
 	Awaiting, RunningOn, Unknown cluster.NodeIDs
 	// Rounds counts how often the source and target of a migration were queried. It is only used in the phase
 	// settling.
@@ -180,7 +180,9 @@ func (m *Manager) begin(s *service, j *job) {
 	m.countJob(s, j)
 	switch j.Kind {
 	case locateOnly:
-		m.locate(s, finding, m.answering())
+		reported := union(j.RunningOn, m.unsavedCopies(s))
+		m.locate(s, finding, slices.DeleteFunc(m.answering(), reported.Has))
+		j.RunningOn = reported
 	case start, enable:
 		if j.TryOtherNodes {
 			m.laterFor(s, m.tryNextNode)

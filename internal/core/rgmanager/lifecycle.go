@@ -174,7 +174,7 @@ func (m *Manager) setNodeState(id cluster.NodeID, to Lifecycle) {
 		n.Policy, n.Until, n.BusyOver, n.HostShutdown = "", 0, false, false
 		n.Logins = refusedLogins{}
 	}
-	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.hasReported(), 0
+	n.VMsUnknown, n.CatchUpBy, n.UnsavedRuns = n.VMsUnknown && n.hasReported(), 0, nil
 	if n.Unsaved = n.Unsaved && to == leaving; !n.VMsUnknown {
 		n.OffVMs = nil
 	}

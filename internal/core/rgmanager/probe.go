@@ -137,6 +137,9 @@ func (m *Manager) probed(ev Probed) {
 		} else {
 			m.applyProbe(s, ev.Node, runs)
 		}
+		if runs {
+			m.seekSecondCopy(s, ev)
+		}
 		m.updateDefinition(s, ev.Node, ev.Definitions[s.name])
 	}
 	if !ev.VMsUnknown {

@@ -17,7 +17,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 		return !running
 	case s == nil || s.Job != nil || !m.Quorate || !m.node(id).hasReported():
 		return true
-	case s.DuplicateOn.Has(id), running && s.Emigration != "":
+	case s.DuplicateOn.Has(id), running && s.Emigration != "", running && len(m.unsavedCopies(s)) > 0:
 		return false
 	case !running:
 		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
@@ -44,12 +44,27 @@ func (m *Manager) unexpectedState(ev UnexpectedState) {
 		m.withdrawStart(s)
 	}
 	if ev.Running {
-		if s.State == cluster.Disabled && !s.MayRun.Has(ev.Node) {
-			m.setUnmanagedOn(s, ev.Node)
-		}
-		s.suspect(ev.Node)
+		m.sighted(s, ev.Node)
 	}
 	m.begin(s, &job{Kind: locateOnly, Origin: ev.Node, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
+}
+
+// sighted records that a node runs a service. A disabled one that was not suspected there has been started manually.
+func (m *Manager) sighted(s *service, id cluster.NodeID) {
+	if s.State == cluster.Disabled && !s.MayRun.Has(id) {
+		m.setUnmanagedOn(s, id)
+	}
+	s.suspect(id)
+}
+
+// seekSecondCopy asks the other nodes about a VM that a probe has found, unless that node owns it. The node is not
+// asked again, because its next events wait for its system disk.
+func (m *Manager) seekSecondCopy(s *service, ev Probed) {
+	ownedElsewhere := s.State == cluster.Started && s.Job == nil && s.Owner != ev.Node
+	guestRuns := s.conf.VM != nil && !slices.Contains(ev.Starting, s.name)
+	if m.protocol >= featureReportedCopy && ownedElsewhere && guestRuns {
+		m.begin(s, &job{Kind: locateOnly, Origin: ev.Node, RunningOn: cluster.NodeIDs{ev.Node}, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
+	}
 }
 
 // finishLocateOnly finishes a job that only locates a service, once the nodes have reported whether they run it. A VM

@@ -19,6 +19,8 @@ type Unsaved struct {
 	Node    cluster.NodeID
 	Running []string                         // sorted
 	Stored  map[string]cluster.RecordVersion // the VM records on its disk
+	// Seen is Running without the VMs of Probed.Starting, which may have no guest.
+	Seen []string `json:",omitempty" since:"19"`
 }
 
 func (Unsaved) kind() string { return "unsaved" }
@@ -37,7 +39,13 @@ func (m *Manager) AwaitsUnsaved(ev Unsaved) bool {
 	if !m.MayBypass(ev.Node) || ev.Op.N != n.Probe.N {
 		return false
 	}
-	return !n.Unsaved || slices.ContainsFunc(m.order, func(s *service) bool { return m.releases(ev, s) })
+	changed := m.protocol >= featureReportedCopy && !slices.Equal(n.UnsavedRuns, ev.Seen)
+	return !n.Unsaved || changed || slices.ContainsFunc(m.order, func(s *service) bool { return m.releases(ev, s) })
+}
+
+// unsavedCopies returns the nodes that run a VM by their own report, and that no search can ask.
+func (m *Manager) unsavedCopies(s *service) cluster.NodeIDs {
+	return m.nodesWhere(func(n *node) bool { return s.conf.VM != nil && slices.Contains(n.UnsavedRuns, s.name) })
 }
 
 // releases reports whether a service need no longer wait for the sender. The other members must have quorum by
@@ -61,7 +69,13 @@ func (m *Manager) unsaved(ev Unsaved) {
 			m.updateDone(Done{Op: u.Op, Node: ev.Node, Error: "cannot write its system disk"})
 		}
 	}
+	if m.protocol >= featureReportedCopy {
+		m.node(ev.Node).UnsavedRuns = ev.Seen
+	}
 	for _, s := range m.order {
+		if m.unsavedCopies(s).Has(ev.Node) {
+			m.sighted(s, ev.Node)
+		}
 		if m.releases(ev, s) {
 			m.abandonOn(s, ev.Node, why)
 			m.clearOwner(s, ev.Node, probedThere)
