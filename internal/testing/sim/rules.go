@@ -56,14 +56,14 @@ func (r *rules) saw(name string, rec rgmanager.Ownership, now int64) {
 }
 
 // lockedUp looks whether a node is told to start something by an event before
-// and after which everything was locked.
+// and after which everything was locked. An order to await an earlier start makes no request of libvirtd.
 func (s *Sim) lockedUp(p *process, effects []local.Effect) {
 	m := p.core.Manager()
 	locked := m != nil && m.Locked
 	if event := func(e local.Effect) bool { _, ok := e.(local.Applied); return ok }; locked && p.locked && slices.ContainsFunc(effects, event) {
 		for _, e := range effects {
 			if t, ok := e.(*local.Task); ok {
-				if a, ok := t.Action.(rgmanager.Start); ok {
+				if a, ok := t.Action.(rgmanager.Start); ok && !a.Awaits {
 					s.fail("rule", "%s is started on node %d, though services are locked", a.Service, p.h.ID)
 				}
 			}
