@@ -124,6 +124,8 @@ func (m *Manager) manualStartRefusal(s *service, ev ManualStart) string {
 		return ""
 	case len(elsewhere) > 0:
 		return place + ", but may be running on " + m.names(elsewhere) + "; see clustat"
+	case m.node(ev.From).Drained && m.protocol >= featureDrainedGuard:
+		return place + ", and " + here + " is drained; run 'clusvcadm --undrain " + here + "' first"
 	case !atRest || s.Job != nil || s.conf.VM == nil || !m.ready().Has(ev.From):
 		return place + command
 	case recordIsElsewhere:
