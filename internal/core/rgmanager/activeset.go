@@ -72,7 +72,7 @@ func (m *Manager) prepareActiveSet(ev Event) {
 	active := a.active[:0]
 	for _, s := range a.active {
 		if s.isIdle(anyProblems) {
-			a.addIdle(s)
+			a.addIdle(s, m.countsOn(s))
 		} else {
 			active = append(active, s)
 		}
@@ -84,9 +84,9 @@ func (m *Manager) prepareActiveSet(ev Event) {
 }
 
 // addIdle adds a service that leaves the awake list to the sums.
-func (a *activeSet) addIdle(s *service) {
+func (a *activeSet) addIdle(s *service, countsOn cluster.NodeID) {
 	s.booked = s.footprint()
-	a.shares[s.index] = share{s.location(), s.booked, s.Demand.Size}
+	a.shares[s.index] = share{countsOn, s.booked, s.Demand.Size}
 	a.count(a.shares[s.index], 1)
 	s.recountPeer()
 	if s.Job != nil && s.Job.Op != (Op{}) {

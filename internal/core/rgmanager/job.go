@@ -166,8 +166,8 @@ func (j *job) addReason(r reason.Reason) {
 func (m *Manager) begin(s *service, j *job) {
 	if m.placed != nil { // update the cached number of services on each node
 		placed := m.placed
-		placed[s.location()]--
-		defer func() { placed[s.location()]++ }()
+		placed[m.countsOn(s)]--
+		defer func() { placed[m.countsOn(s)]++ }()
 	}
 	m.markActive(s)
 	s.Job, s.SlotWait, s.StuckOn = j, nil, 0

@@ -133,7 +133,7 @@ func (m *Manager) serviceCount(id cluster.NodeID) int {
 		// Count low node IDs in an array, because this code runs for most events and a map is much slower.
 		var low [64]int
 		for _, s := range m.activeServices() {
-			if at := s.location(); int(at) < len(low) {
+			if at := m.countsOn(s); int(at) < len(low) {
 				low[at]++
 			} else {
 				m.placed[at]++
@@ -146,6 +146,15 @@ func (m *Manager) serviceCount(id cluster.NodeID) int {
 		}
 	}
 	return m.placed[id]
+}
+
+// countsOn returns the node whose serviceCount includes a service, or 0. One that is being stopped counts nowhere, so
+// that the choice of a node does not depend on how long the stop takes.
+func (m *Manager) countsOn(s *service) cluster.NodeID {
+	if s.Job != nil && s.Job.Kind == stop && m.protocol >= featureEndingLoad {
+		return 0
+	}
+	return s.location()
 }
 
 // location returns the node that the service is on, or will be on if its job succeeds. It returns 0 if
