@@ -148,7 +148,7 @@ func readXML(file string) (string, error) {
 	case !strings.HasPrefix(strings.TrimSpace(text), "<"):
 		return "", fmt.Errorf("%s is not XML; Xen xm configuration files are not supported", file)
 	case len(b) > maxDefinition:
-		return "", fmt.Errorf("%s is too large to be a VM definition", file)
+		return "", fmt.Errorf("%s is too large to be a VM definition: the limit is %d MiB", file, maxDefinition>>20)
 	case strings.HasPrefix(text, "<?xml"):
 		_, text, _ = strings.Cut(text, "?>")
 	}

@@ -8,6 +8,7 @@ import (
 // Limits of a cluster.conf; cluster.conf(5) states them.
 const (
 	MaxSize       = 16 << 20 // bytes
+	maxElements   = 200_000  // they take far more memory than their text
 	maxDepth      = 1024     // nested elements
 	maxAttributes = 1024     // per element
 )
@@ -27,7 +28,7 @@ func Read(r io.Reader) ([]byte, error) {
 	return text, err
 }
 
-// OverLimit reports whether a text exceeds MaxSize, maxDepth or maxAttributes.
+// OverLimit reports whether a text exceeds one of the limits.
 func OverLimit(text []byte) bool { return len(text) > MaxSize || scan(string(text)).overLimit }
 
 // exceed reports an exceeded limit and stops the scan.

@@ -31,6 +31,9 @@ func TestStructureLimits(t *testing.T) {
 		return "<cluster>" + strings.Repeat("<a>", levels-1) + strings.Repeat("</a>", levels-1) + "</cluster>"
 	}
 	parse(t, nested(maxDepth))
+	if OverLimit([]byte("<cluster>" + strings.Repeat("<a/>", 199_999) + "</cluster>")) {
+		t.Error("200000 elements are over the limit")
+	}
 	wide := "<cluster"
 	for i := range maxAttributes + 1 {
 		wide += fmt.Sprintf(` a%d=""`, i)
@@ -38,6 +41,7 @@ func TestStructureLimits(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{nested(maxDepth + 1), "nesting limit is 1024"},
 		{wide + "/>", "too many attributes"},
+		{"<cluster>" + strings.Repeat("<a/>", 200_000) + "</cluster>", "the limit is 200000"},
 		{strings.Repeat("rgmanager: <notice> started\n", 5000), "text outside the root"},
 		{strings.Repeat("<notice> started\n", 500), "too many errors"},
 	} {

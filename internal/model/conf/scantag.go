@@ -39,9 +39,12 @@ func (s *scanner) start() {
 	}
 	empty := s.attributes(&t)
 	s.tags = append(s.tags, t)
-	if len(s.open) == maxDepth {
+	switch {
+	case len(s.tags) > maxElements:
+		s.exceed(from, "the file has too many elements: the limit is %d", maxElements)
+	case len(s.open) == maxDepth:
 		s.exceed(from, "elements are nested too deeply: the nesting limit is %d levels", maxDepth)
-	} else if !empty {
+	case !empty:
 		s.open = append(s.open, len(s.tags)-1)
 	}
 }
