@@ -62,7 +62,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		Description:     "Normally started by systemd. See luci(8). Examples:\n\nsystemctl enable --now luci\nluci metrics",
 		HideHelpCommand: true, ExitErrHandler: func(*cli.Context, error) {}, OnUsageError: usage,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "listen", Usage: "serve HTTPS on `ADDRESS`:PORT", Value: ":8084", EnvVars: []string{"LUCI_LISTEN"}, Destination: &o.Listen},
+			&cli.StringFlag{Name: "listen", Usage: "serve HTTPS on `ADDRESS`:PORT", DefaultText: ":8084, or none with --metrics", EnvVars: []string{"LUCI_LISTEN"}, Destination: &o.Listen},
 			&cli.StringFlag{Name: "certificate", Usage: "read key and certificate from `FILE`, which is generated if missing", Value: "/var/lib/luci/certs/host.pem", EnvVars: []string{"LUCI_CERTIFICATE"}, Destination: &o.Certificate},
 			&cli.StringFlag{Name: "metrics", Usage: "serve Prometheus metrics on `ADDRESS`:PORT without authentication (default: disabled)", EnvVars: []string{"LUCI_METRICS"}, Destination: &o.Metrics},
 			&cli.StringFlag{Name: "login-socket", Usage: "authenticate users through the socket `FILE`", Value: "/run/luci/login", Destination: &o.LoginSocket},

@@ -2,13 +2,18 @@ package main
 
 import (
 	"bytes"
+	"errors"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/testing/wiretest"
@@ -81,4 +86,39 @@ func TestWrongUsage(t *testing.T) {
 
 func TestLostOutput(t *testing.T) {
 	wiretest.FullDisk(t, run, []string{"luci --help", "luci --version"})
+}
+
+// The certificate is invalid, so luci ends if it begins to serve logins.
+func TestMetricsOpenNoLoginPort(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "host.pem")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err := errors.Join(err, os.WriteFile(file, []byte("no certificate"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	t.Setenv("CMAND_SOCKET", file+".none")
+	t.Setenv("LUCI_METRICS", l.Addr().String())
+	if status, _, stderr := runLuci("--certificate", file, "--listen", "127.0.0.1:0"); status != 1 || !strings.Contains(stderr, file) {
+		t.Errorf("with --listen: exit status %d, %q; want the error of the web interface", status, stderr)
+	}
+	ended := make(chan string, 1)
+	go func() {
+		_, _, stderr := runLuci("--certificate", file)
+		ended <- stderr
+	}()
+	for client := (&http.Client{Timeout: 30 * time.Second}); ; {
+		select {
+		case stderr := <-ended:
+			t.Fatalf("luci has ended: %s", stderr)
+		case <-time.After(20 * time.Millisecond):
+		}
+		if reply, err := client.Get("http://" + l.Addr().String() + "/metrics"); err == nil {
+			reply.Body.Close()
+			break
+		}
+	}
+	syscall.Kill(os.Getpid(), syscall.SIGTERM)
+	if stderr := <-ended; !strings.Contains(stderr, "LUCI_LISTEN") {
+		t.Errorf("the log does not say how to enable the web interface: %q", stderr)
+	}
 }

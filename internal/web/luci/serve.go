@@ -3,6 +3,7 @@
 package luci
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -25,6 +26,21 @@ type Options struct{ Listen, Certificate, LoginSocket, Metrics string }
 
 // Serve runs the web server until ctx is done.
 func Serve(ctx context.Context, o Options, log *slog.Logger) error {
+	failed := make(chan error, 2)
+	if o.Metrics != "" {
+		ml, err := net.Listen("tcp", o.Metrics)
+		if err != nil {
+			return err
+		}
+		ms := metrics.NewServer(wire.New(""))
+		defer ms.Close()
+		go func() { failed <- ms.Serve(newDoor(ml)) }()
+	}
+	if o.Metrics != "" && o.Listen == "" {
+		log.Info("serving only metrics; set LUCI_LISTEN=:8084 for the web interface")
+		return ready(ctx, failed)
+	}
+	o.Listen = cmp.Or(o.Listen, ":8084")
 	cert, made, err := certificate(o.Certificate)
 	if err != nil {
 		return fmt.Errorf("cannot use the certificate %s: %w", o.Certificate, err)
@@ -49,27 +65,14 @@ func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	s.tasks.Go(func() { f.run(ctx) })
-	failed := make(chan error, 2)
 	go func() { failed <- hs.ServeTLS(newDoor(l), "", "") }()
-	if o.Metrics != "" {
-		ml, err := net.Listen("tcp", o.Metrics)
-		if err != nil {
-			return err
-		}
-		ms := metrics.NewServer(f.cmand)
-		defer ms.Close()
-		go func() { failed <- ms.Serve(newDoor(ml)) }()
-	}
 	name, _, _ := net.SplitHostPort(o.Listen)
 	if name == "" {
 		name, _ = os.Hostname()
 	}
 	log.Info("Point your web browser to https://" + net.JoinHostPort(name, strconv.Itoa(l.Addr().(*net.TCPAddr).Port)) + " (or equivalent) to access luci")
-	_, _ = daemon.SdNotify(false, daemon.SdNotifyReady) // systemctl start waits for this notification
-	select {
-	case err := <-failed:
+	if err := ready(ctx, failed); err != nil {
 		return err
-	case <-ctx.Done():
 	}
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
@@ -78,4 +81,15 @@ func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 	}
 	s.tasks.Wait()
 	return nil
+}
+
+// ready tells systemd that luci listens, and waits until a server fails or ctx is done.
+func ready(ctx context.Context, failed <-chan error) error {
+	_, _ = daemon.SdNotify(false, daemon.SdNotifyReady) // systemctl start waits for this notification
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
 }
