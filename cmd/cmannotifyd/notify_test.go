@@ -167,6 +167,12 @@ func TestWebhook(t *testing.T) {
 	dir := t.TempDir()
 	posted := make(chan map[string]string, 2)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		lines, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+		for _, file := range lines {
+			if line, _ := os.ReadFile(file); bytes.Contains(line, []byte(r.Host)) || bytes.Contains(line, []byte(`"text":"fencing node2`)) {
+				t.Errorf("every user can see %q", line)
+			}
+		}
 		var got map[string]string
 		if err := json.NewDecoder(r.Body).Decode(&got); err != nil || r.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("posted as %q: %v", r.Header.Get("Content-Type"), err)
