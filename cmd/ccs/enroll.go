@@ -69,7 +69,7 @@ func (c *command) exchangeKeys(ctx context.Context, p *preflight) {
 		admitted, hostKeys := "", map[string]string{}
 		for j, other := range p.names {
 			if key := offers[j].Keys.Login[name]; key != "" {
-				admitted += key + "\n"
+				admitted += key[:strings.LastIndex(key, "@")+1] + other + "\n" // --retirenode finds it by the node's name
 			}
 			if offers[i].Keys.Login[other] != "" {
 				hostKeys[other] = offers[j].Keys.Host

@@ -37,8 +37,12 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 		if err = c.removeNode(interruptible, l, *l.config.NodeByName(name)); err == nil {
 			c.eraseOrWarn(ctx, l, name)
 			c.witnessOrWarn(ctx, l.config, name)
+			c.revokeLogin(ctx, l.config, name)
 		}
 	} else if err == nil {
+		if known {
+			c.revokeLogin(ctx, l.config, name)
+		}
 		if err = c.eraseNode(ctx, l, name); known && errors.Is(err, fs.ErrNotExist) {
 			c.println("No change: %s has already been removed, and has no cluster.conf.", name)
 			return nil
@@ -49,7 +53,7 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("cannot remove node %s: %w", name, err)
 	}
-	c.println("Now revoke the SSH key and storage access of %s, and run ccs_tool genkey.", name)
+	c.println("Now revoke the storage access and any other SSH key of %s, and run ccs_tool genkey.", name)
 	return nil
 }
 

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -80,6 +82,45 @@ func TestRetireNodeFinishesOrLeavesNothingBehind(t *testing.T) {
 			_, out := ccs("--retirenode " + tc.node)
 			if steps := strings.Join(s.steps, ","); steps != tc.steps || !strings.Contains(out+s.text, tc.message) {
 				t.Errorf("steps %q; want %q and %q:\n%s%s", steps, tc.steps, tc.message, out, s.text)
+			}
+		})
+	}
+}
+
+func TestRetireNodeRevokesItsLogin(t *testing.T) {
+	const (
+		byHost = "ssh-ed25519 AAAA/3+a fangnetz@host-n3\n"
+		byNode = "from=\"192.0.2.3\" ssh-ed25519 AAAA3b fangnetz@N3.example.com\n"
+		// n2 is a clone of n3, and has the same key.
+		others = "ssh-ed25519 AAAA2 fangnetz@n3\nssh-ed25519 AAAA30 fangnetz@n30\nssh-ed25519 AAAA3c root@n3\nssh-ed25519 AAAA9 fangnetz@desk\n"
+		all    = byHost + others + byNode
+	)
+	for name, tc := range map[string]struct {
+		prepare               func(e *eventfulCluster)
+		node, n1, n2, message string
+	}{
+		"member": {func(*eventfulCluster) {}, "n3", others, others, "Removed the SSH key of n3 on n2."},
+		"dead":   {func(e *eventfulCluster) { e.members[2].Online = false; os.Remove("n3/up") }, "n3", byHost + others, byHost + others, "Removed the SSH key"},
+		"repeated": {func(e *eventfulCluster) {
+			e.earlier, e.text = e.text, strings.Replace(e.text, `<clusternode name="n3"`, `<clusternode name="n9"`, 1)
+			os.Remove("n3/cluster.conf")
+		}, "n3", others, others, "n3 may still log in to n9"},
+		"refused":      {func(e *eventfulCluster) { e.fails = "update" }, "n3", all, all, "disk full"},
+		"never a node": {func(*eventfulCluster) {}, "desk", all, all, "not in cluster.conf"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, ccs := newSetupCluster(t)
+			e := &eventfulCluster{setupCluster: s}
+			for file, text := range map[string]string{"n1/.ssh/authorized_keys": all, "n2/.ssh/authorized_keys": all, "n2/.ssh/id_ed25519.pub": "ssh-ed25519 AAAA2 root@n3\n"} {
+				if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			tc.prepare(e)
+			wiretest.Serve(t, e, true)
+			_, out := ccs("--retirenode " + tc.node)
+			if n1, n2 := content("n1/.ssh/authorized_keys"), content("n2/.ssh/authorized_keys"); n1 != tc.n1 || n2 != tc.n2 || !strings.Contains(out, tc.message) {
+				t.Errorf("n1 admits\n%sn2 admits\n%swant\n%sand %q in\n%s", n1, n2, tc.n1, tc.message, out)
 			}
 		})
 	}

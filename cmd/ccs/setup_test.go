@@ -112,7 +112,7 @@ func newSetupCluster(t *testing.T) (*setupCluster, func(line string) (int, strin
 				case strings.Contains(script, "virsh") || strings.Contains(script, "systemctl"):
 					return "", errors.New("exit status 1")
 				default:
-					return local(ctx, script, stdin)
+					return local(ctx, `HOME=$PWD/`+name+"; uname() { echo host-"+name+"; }; "+script, stdin)
 				}
 				return "", nil
 			}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"regexp"
@@ -56,7 +57,7 @@ func (d *Dialer) PublicKey(ctx context.Context, to Destination) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	host, _ := os.Hostname() // only a comment
+	host, _ := os.Hostname() // a comment, by which RevokeScript finds the key
 	// Certificates come first, so the last key is a plain one.
 	return fmt.Sprintf("%s fangnetz@%s", bytes.TrimSpace(ssh.MarshalAuthorizedKey(keys[len(keys)-1].PublicKey())), host), nil
 }
@@ -99,8 +100,26 @@ func (d *Dialer) Trust(ctx context.Context, to Destination, keys string) error {
 }
 
 // AuthorizeScript adds the results of PublicKey on its standard input to the user's authorized_keys. A key that is
-// already listed keeps its restrictions. The script is one line, for any login shell.
-const AuthorizeScript = `set -e; cd; umask 077; mkdir -p .ssh; f=.ssh/authorized_keys; exec 9>>$f; flock -w 30 9; ` +
-	`while read -r kind key comment; do grep -v "^[[:space:]]*#" $f | grep -qF -e "$key" || ` +
+// already listed keeps its restrictions. The script is one line, for any login shell. It reads its input first,
+// so that a lost connection leaves no lock.
+const AuthorizeScript = `set -e; keys=$(cat); cd; umask 077; mkdir -p .ssh; f=.ssh/authorized_keys; exec 9>>$f; flock -w 30 9; ` +
+	`printf "%s\n" "$keys" | while read -r kind key comment; do grep -v "^[[:space:]]*#" $f | grep -qF -e "$key" || ` +
 	`{ [ -z "$(tail -c1 $f)" ] || echo; echo "$kind $key $comment"; } >&9; done; ` +
 	`PATH=$PATH:/usr/sbin; restorecon .ssh $f 2>/dev/null || true; sync -d $f .ssh`
+
+// RevokeScript returns a script that removes the keys of a host from the user's authorized_keys, and prints them. It
+// finds them by the comment of PublicKey, in any domain. It keeps those on its standard input.
+func RevokeScript(names []string) string {
+	var short []string
+	for _, name := range names {
+		if _, err := netip.ParseAddr(name); err != nil {
+			name, _, _ = strings.Cut(name, ".")
+		}
+		short = append(short, regexp.QuoteMeta(name))
+	}
+	return "comment=" + Quote(" fangnetz@("+strings.Join(short, "|")+`)(\.[^ ]*)?$`) + `
+set -e; kept=$(cat); cd; f=.ssh/authorized_keys; [ -e $f ] || exit 0; exec 9<$f; flock -w 30 9
+for key in $(grep -iE "$comment" $f | awk '{ print $(NF - 1) }'); do
+	case $kept in *"$key"*) ;; *) sed -i --follow-symlinks "\\,$key fangnetz@,d" $f; echo "$key" ;; esac
+done; sync -d $f .ssh`
+}
