@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,13 +165,11 @@ func (c *command) understand(ctx context.Context, text string) (*etree.Element, 
 		}
 		return nil, refuse("Cluster configuration file specified is not in a valid xml format.")
 	}
-	if root == nil {
-		root = empty("cluster")
-	}
-	if !c.q.has("ignore") && !c.valid(ctx, root) {
+	// An edit would keep only the <cluster> element of another document, such as the definition of a VM.
+	if !c.q.has("ignore") && (root == nil || root.Parent() != nil || !c.valid(ctx, root)) {
 		return nil, refuse("Cluster.conf file specified is not a valid cluster.conf file (use -i to ignore this error)")
 	}
-	return root, nil
+	return cmp.Or(root, empty("cluster")), nil
 }
 
 // store writes a configuration to the file given with -f, or else to the host. With --activate, a host's
@@ -225,25 +224,28 @@ func (c *command) backup(text string) error {
 	dir := filepath.Join(c.home, ".ccs", "backup")
 	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
-		// Keep the directory private: the backups hold passwords, but have mode 0644 as in RHCS.
+		// The backups hold passwords, and those of RHCS have mode 0644.
 		err = os.Chmod(dir, 0o700)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot back up the old configuration: %w", err)
 	}
 	name := "cluster.conf." + strings.Replace(time.Now().Format("20060102-150405.000000"), ".", "-", 1)
-	if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o640); err != nil {
 		return fmt.Errorf("cannot back up the old configuration: %w", err)
 	}
 	return nil
 }
 
-// save writes a file. An existing file keeps its mode, owner, ACL and links, and the user must have
-// write permission for it.
+// save writes a file. An existing file keeps its owner, ACL, links and mode, except that other users lose
+// access. The user must have write permission for it.
 func save(path, text string) error {
-	write := func() error { return atomicfile.WriteFile(path, []byte(text), 0o666&^umask()) }
+	write := func() error { return atomicfile.WriteFile(path, []byte(text), 0o640&^umask()) }
 	if fi, err := os.Stat(path); err == nil {
-		there := func() error { return os.WriteFile(path, []byte(text), 0) }
+		there := func() error {
+			_ = os.Chmod(path, fi.Mode()&^0o007) // only the owner can
+			return os.WriteFile(path, []byte(text), 0)
+		}
 		st, ok := fi.Sys().(*syscall.Stat_t)
 		acl, _ := syscall.Getxattr(path, "system.posix_acl_access", nil)
 		switch {

@@ -51,6 +51,10 @@ var differences = []struct {
 	{"h_.*activate", "what ccs_tool check warns of is said on stderr", func(g *golden) {
 		g.stderr = "warning: no node has a fence method: when one fails, its services stay down\n"
 	}},
+	{"other_root_addnode", "another document is not replaced", func(g *golden) {
+		g.stdout, g.exit = "Cluster.conf file specified is not a valid cluster.conf file (use -i to ignore this error)\n", 1
+		g.files["cluster.conf"] = "0644\n" + g.in["cluster.conf"]
+	}},
 	{"h_stop_fails", "the reason is told, on stderr", func(g *golden) { g.stderr = "ccs: gfs2 is mounted\n" }},
 	{"h_stopall_one_fails", "the reason is told, on stderr", func(g *golden) { g.stderr = "ccs: no\n" }},
 	{"h_password_.*", "there is no ricci: ssh's keys and the socket's group say who may do what", func(g *golden) {
@@ -98,6 +102,7 @@ func TestSameAsTheOriginal(t *testing.T) {
 					used[d.why] = true
 				}
 			}
+			wiretest.Private(g.files, g.in)
 			check(t, g)
 		})
 	}

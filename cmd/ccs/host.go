@@ -81,8 +81,12 @@ func (m *shellHost) lock(ctx context.Context) (func(), error) { return m.hold(ct
 
 func sum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
+// readScript prints "there" and the file $f, or "none". test(1) cannot tell a missing file from one in a closed directory.
+const readScript = `if [ -e "$f" ] && [ ! -f "$f" ]; then echo "not a regular file" >&2; exit 1; fi
+case $(LC_ALL=C stat -L "$f" 2>&1) in *"No such file or directory"*) echo none ;; *) echo there; cat "$f" ;; esac`
+
 func (m *shellHost) read(ctx context.Context) (string, error) {
-	text, err := m.script(ctx, "f="+ssh.Quote(m.conf)+`; if [ -e "$f" ] && [ ! -f "$f" ]; then echo "not a regular file" >&2; exit 1; elif [ -e "$f" ]; then echo there; cat "$f"; else echo none; fi`, "")
+	text, err := m.script(ctx, "f="+ssh.Quote(m.conf)+"; "+readScript, "")
 	if err != nil {
 		return "", fmt.Errorf("cannot read %s: %w", m.conf, err)
 	}
@@ -101,7 +105,7 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 
 // written is the first part of a script that replaces the file $f atomically with $n bytes of standard input.
 // The script checks the length, because a broken connection truncates the input. An existing file keeps its
-// mode and owner. A new file is readable only by root and its group, because cluster.conf holds passwords.
+// owner and mode, and a new one gets mode 0640. Other users lose access, because cluster.conf holds passwords.
 //
 // $w is the SHA-256 that the file had when ccs read it from this host. The script fails if the file has
 // changed since then, because cmand and some editors take no lock.
@@ -112,7 +116,7 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 //
 // Without -d, the sync of Rust coreutils flushes all file systems, and so waits for a hung share.
 const written = `set -e; umask 027; f=$(readlink -f "$f"); t=$(mktemp "$f.XXXXXX"); trap 'rm -f "$t"' EXIT
-if [ -e "$f" ]; then cp -p "$f" "$t"; else chmod 640 "$t"; fi
+if [ -e "$f" ]; then chmod o= "$f" 2>/dev/null || true; cp -p "$f" "$t"; chmod o= "$t"; else chmod 640 "$t"; fi
 cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync -d "$t"; sum=$(sha256sum <"$t")
 if [ "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f") && [ "${now%% *}" != "$w" ]; then echo "another program changed the file; try again" >&2; exit 1; fi
 if [ -z "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f" | cut -d" " -f1) && [ "$now" != "$l" ] && [ "$(cat "$e" 2>/dev/null)" = "$now" ]; then cp -p "$f" "$r"; echo replaced; fi
@@ -154,6 +158,9 @@ func (m *shellHost) push(ctx context.Context, text string) ([]string, error) {
 	st, err := m.client.Status(ctx)
 	if err != nil {
 		return nil, m.unanswered(err)
+	}
+	if err := renewLocks(); err != nil {
+		return nil, &refused{err.Error()}
 	}
 	answer, err := m.client.Update(ctx, m.conf, []byte(text))
 	if err != nil {

@@ -222,3 +222,44 @@ func TestIsHere(t *testing.T) {
 		}
 	}
 }
+
+func TestRemoteLockEndsWithItsHolder(t *testing.T) {
+	conn, ctx := sshd(t), t.Context()
+	file := filepath.Join(t.TempDir(), "cluster.conf")
+	cmand := &fakeCmand{}
+	wiretest.Serve(t, cmand, true)
+	remote, local := there(conn, file, os.Getenv("CMAND_SOCKET")), here(file)
+	defer func(lease, interval time.Duration) { leaseTime, renewInterval = lease, interval }(leaseTime, renewInterval)
+
+	leaseTime, renewInterval = 3*time.Second, 100*time.Millisecond
+	unlock, err := remote.lock(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	longer, cancel := context.WithTimeout(ctx, 2*leaseTime)
+	defer cancel()
+	if _, err := local.lock(longer); err == nil {
+		t.Fatal("a lock that is renewed has ended")
+	}
+	unlock()
+
+	renewInterval = time.Hour // as if the holder were suspended
+	if unlock, err = remote.lock(ctx); err != nil {
+		t.Fatal(err)
+	}
+	defer unlock()
+	release, err := local.lock(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	release()
+	_, pushed := remote.push(ctx, "<cluster/>")
+	for _, err := range []error{pushed, remote.install(ctx, "<cluster/>"), local.install(ctx, "<cluster/>")} {
+		if err == nil || !strings.Contains(err.Error(), "has ended") {
+			t.Errorf("a write without the lock: %v", err)
+		}
+	}
+	if content(file)+cmand.text != "" {
+		t.Errorf("the file has %q, and cmand %q; want nothing", content(file), cmand.text)
+	}
+}

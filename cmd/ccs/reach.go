@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	gossh "golang.org/x/crypto/ssh"
@@ -36,6 +37,9 @@ func here(conf string) *shellHost {
 		client:   wire.New(""),
 		down:     wire.Absent,
 		shell: func(ctx context.Context, script, stdin string) (string, error) {
+			if err := renewLocks(); err != nil {
+				return "", err
+			}
 			cmd, out, stderr := exec.Command("sh", "-c", script), proc.Head(math.MaxInt), proc.Head(64<<10)
 			cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), out, stderr
 			err := proc.Run(ctx, cmd)
@@ -60,6 +64,9 @@ func there(conn *ssh.Conn, conf, socket string) *shellHost {
 			return ok && refusal.Reason == gossh.ConnectionFailed
 		},
 		shell: func(ctx context.Context, script, stdin string) (string, error) {
+			if err := renewLocks(); err != nil {
+				return "", err
+			}
 			output, err := conn.Output(ctx, ssh.Script("echo "+begin+"; "+script), stdin)
 			_, output, _ = strings.Cut(output, begin+"\n")
 			return output, err
@@ -72,37 +79,52 @@ func there(conn *ssh.Conn, conf, socket string) *shellHost {
 const begin = "ccs-begins-here"
 
 // lockScript is the shell equivalent of atomicfile.Lock. It waits up to $s seconds to lock $f, prints
-// the begin marker, and holds the lock until its stdin is closed.
+// the begin marker, and holds the lock until its stdin is closed or has no line for $t seconds. It answers each line.
 const lockScript = `f=$(readlink -f "$f"); d=$(dirname "$f")
 while :; do
 	if [ -f "$f" ]; then exec 9<"$f"; elif [ -d "$d" ] && [ ! -e "$f" ]; then exec 9<"$d"; else break; fi
 	flock -w "$s" 9 || exit 1
 	if [ ! -e "$f" ] || [ "$f" -ef /dev/fd/9 ]; then break; fi
 done
-echo ` + begin + `; exec cat`
+echo ` + begin + `; while timeout "$t" sh -c 'read line'; do echo; done`
 
-// hold is atomicfile.Lock for a remote host. A remote shell holds the lock until its stdin is closed,
-// which also happens when the connection breaks.
+// A remote lock ends after leaseTime without a renewal. Tests change both.
+var leaseTime, renewInterval = 30 * time.Second, 5 * time.Second
+
+// remoteLocks maps the session of each remote lock that this process holds to the func() error that renews it.
+var remoteLocks sync.Map
+
+// renewLocks precedes each script and update, so that a ccs that was suspended or cut off does not continue.
+func renewLocks() error {
+	for _, renew := range remoteLocks.Range {
+		if err := renew.(func() error)(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hold is atomicfile.Lock for a remote host. A remote shell holds the lock while this process renews it.
 func hold(ctx context.Context, conn *ssh.Conn, file string) (unlock func(), err error) {
 	s, err := conn.NewSession()
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { s.Close() })
-	end := func() { stop(); s.Close() }
+	defer stop()
 	stdin, err := s.StdinPipe()
 	if err != nil {
-		end()
+		s.Close()
 		return nil, err
 	}
 	stdout, err := s.StdoutPipe()
+	lines := bufio.NewScanner(stdout)
 	if err == nil {
-		err = s.Start(ssh.Script(fmt.Sprintf("f=%s; s=%d; ", ssh.Quote(file), int(atomicfile.LockTime.Seconds())) + lockScript))
+		err = s.Start(ssh.Script(fmt.Sprintf("f=%s; s=%g; t=%g; ", ssh.Quote(file), atomicfile.LockTime.Seconds(), leaseTime.Seconds()) + lockScript))
 	}
 	if err == nil {
 		late := time.AfterFunc(atomicfile.LockTime+fileTime, func() { s.Close() })
 		defer late.Stop()
-		lines := bufio.NewScanner(stdout)
 		for err = io.ErrUnexpectedEOF; err != nil && lines.Scan(); {
 			if lines.Text() == begin {
 				err = nil
@@ -110,10 +132,25 @@ func hold(ctx context.Context, conn *ssh.Conn, file string) (unlock func(), err 
 		}
 	}
 	if err != nil {
-		end()
+		s.Close()
 		return nil, fmt.Errorf("cannot lock %s on that node; another program may be editing it: %w", file, err)
 	}
-	return func() { stdin.Close(); end() }, nil
+	var mu sync.Mutex
+	renew := func() error {
+		mu.Lock()
+		defer mu.Unlock()
+		if _, err := io.WriteString(stdin, "\n"); err != nil || !lines.Scan() { // the connection's keepalive ends a wait
+			return fmt.Errorf("the lock on %s has ended, because this command or its connection was interrupted; run it again", file)
+		}
+		return nil
+	}
+	remoteLocks.Store(s, renew)
+	go func(interval time.Duration) {
+		for renew() == nil {
+			time.Sleep(interval)
+		}
+	}(renewInterval)
+	return func() { remoteLocks.Delete(s); s.Close() }, nil
 }
 
 // defaultFile is the path of cluster.conf on every host.

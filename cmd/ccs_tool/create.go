@@ -25,7 +25,7 @@ func (c *command) create(q options) int {
 	if n := conf.Atoi(q.or('n', "0")); n > mostNodes {
 		return c.fail(short(fmt.Sprintf("argument to n (%d) is above %d", n, mostNodes)))
 	}
-	f, err := os.OpenFile(q.config, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	f, err := os.OpenFile(q.config, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
 	if err != nil {
 		fmt.Fprintf(c.stderr, " Can't open output file: %s\n", wire.SystemError(err))
 		return 0

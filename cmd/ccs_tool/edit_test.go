@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -370,5 +371,13 @@ func TestSecondCman(t *testing.T) {
 	}
 	if got := checked(t, got.stdout, nil, "check", "c"); !strings.Contains(got.stdout, ": warning: duplicate <cman>: only the first is used\n") {
 		t.Errorf("check = %+v; want a warning", got)
+	}
+}
+
+func TestCreatedFileIsPrivate(t *testing.T) {
+	file := t.TempDir() + "/cluster.conf"
+	run([]string{"ccs_tool", "create", "-c", file, "alpha"}, nil, io.Discard, io.Discard)
+	if fi, err := os.Stat(file); err != nil || fi.Mode()&0o007 != 0 {
+		t.Errorf("others have access to the new file: %v", err)
 	}
 }

@@ -132,6 +132,7 @@ func TestSameAsTheOriginal(t *testing.T) {
 							used[d.why] = true
 						}
 					}
+					wiretest.Private(g.files, g.in)
 					check(t, r.compat, g)
 				})
 			}

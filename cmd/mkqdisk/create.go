@@ -30,7 +30,10 @@ func (c command) create(path, label string) error {
 		fmt.Fprintln(c.stdout, "Good thinking.")
 		return nil
 	}
-	text, _ := conf.ReadFile("/etc/cluster/cluster.conf") // a new cluster has none
+	text, err := conf.ReadFile("/etc/cluster/cluster.conf")
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // a new cluster has none
+		return fmt.Errorf("cannot tell whether a service uses %s: %w", path, err)
+	}
 	users := overwrite.Users{VMs: startguard.Guard{StateDir: "/var/lib/cmand"}.Managed(), Services: conf.StorageUsesOf(text)}
 	if err := users.CheckUnused(path); err != nil {
 		return fmt.Errorf("%w; choose an unused device", err)

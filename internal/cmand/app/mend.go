@@ -6,11 +6,15 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+
+	"fangnetz/internal/sys/atomicfile"
 )
 
-// mend removes excess permissions from the files that cmand wrote, possibly in an earlier release: the
-// history, stored configurations, VM definitions and corosync's files.
-func mend(p paths, log *slog.Logger) {
+// mend removes excess permissions from cluster.conf and its copies, the default and the given key files, and
+// the files that cmand wrote, possibly in an earlier release: the history, stored configurations, VM definitions
+// and corosync's files.
+func mend(p paths, log *slog.Logger, keys ...string) {
 	limit := func(path string, most fs.FileMode) {
 		fi, err := os.Lstat(path)
 		if err != nil || fi.Mode()&fs.ModeSymlink != 0 || fi.Mode().Perm()&^most == 0 {
@@ -31,8 +35,17 @@ func mend(p paths, log *slog.Logger) {
 	limit(filepath.Join(p.stateDir, "history"), 0o640)
 	limit(filepath.Join(p.runDir, "corosync.conf"), 0o644)
 	limit(filepath.Join(p.runDir, "authkey"), 0o600)
-	limit(filepath.Join(filepath.Dir(p.config), "authkey"), keyMode)
-	limit(pendingKey(filepath.Join(filepath.Dir(p.config), "authkey")), keyMode)
+	for _, key := range append(keys, filepath.Join(filepath.Dir(p.config), "authkey")) {
+		limit(atomicfile.Follow(key), keyMode)
+		limit(pendingKey(key), keyMode)
+	}
+	for _, config := range []string{p.config, atomicfile.Follow(p.config)} {
+		copies, _ := filepath.Glob(config + `[._~\-]*`) // an invalid pattern matches nothing
+		temporary, _ := filepath.Glob(filepath.Join(filepath.Dir(config), "."+filepath.Base(config)+".*"))
+		for _, file := range slices.Concat([]string{config}, copies, temporary) {
+			limit(file, 0o770)
+		}
+	}
 	for _, name := range []string{"config", "definitions"} {
 		dir := filepath.Join(p.stateDir, name)
 		limit(dir, 0o700)

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -32,7 +33,7 @@ func (c *Config) Exposure(found, waits bool) string {
 }
 
 // Exposed returns a warning for each administrator-maintained file whose permissions are too open. It checks
-// the cluster.conf at the path `file`, the key file that the configuration names, and the SSH keys in the
+// the cluster.conf at the path `file`, the key file that the configuration names or the one beside `file`, and the SSH keys in the
 // home directory. A file is skipped if stat fails. An empty argument disables the corresponding check.
 func (c *Config) Exposed(file, home string) []string {
 	var found []string
@@ -42,15 +43,15 @@ func (c *Config) Exposed(file, home string) []string {
 			found = append(found, fmt.Sprintf("%s has mode %04o: %s; expected %s", path, fi.Mode().Perm(), why, mode))
 		}
 	}
+	key := c.KeyFile
 	if file != "" {
+		key = cmp.Or(key, filepath.Join(filepath.Dir(file), "authkey"))
 		visit(file, 0o022, "anyone who can write it can run programs as root on all nodes", "0640")
 		if c.Secrets.any() {
 			visit(file, 0o004, "every user can read the passwords in it", "0640")
 		}
 	}
-	if c.KeyFile != "" {
-		visit(c.KeyFile, 0o077, "anyone who can read the corosync key can join and control the cluster", "0400")
-	}
+	visit(key, 0o077, "anyone who can read the corosync key can join and control the cluster", "0400")
 	if home == "" {
 		return found
 	}

@@ -1,6 +1,7 @@
 package conf_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,5 +55,15 @@ func TestExposed(t *testing.T) {
 				t.Errorf("Exposed = %q; want %q of %s", found, c.want, path)
 			}
 		})
+	}
+}
+
+func TestDefaultKeyIsExposed(t *testing.T) {
+	dir := t.TempDir()
+	if err := errors.Join(os.WriteFile(dir+"/authkey", nil, 0o600), os.Chmod(dir+"/authkey", 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	if found := new(conf.Config).Exposed(dir+"/cluster.conf", ""); len(found) != 1 || !strings.Contains(found[0], "authkey has mode 0644") {
+		t.Errorf("Exposed = %q; want the key", found)
 	}
 }

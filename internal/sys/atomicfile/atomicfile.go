@@ -53,8 +53,8 @@ func WriteFile(path string, text []byte, mode fs.FileMode) error {
 // Discard calls [Disk.Discard] on the zero Disk.
 func Discard(path string) error { return Disk{}.Discard(path) }
 
-// WriteFile atomically replaces the file at path with text. An existing file keeps its mode and owner, and a
-// new file gets `mode`. A symbolic link is followed.
+// WriteFile atomically replaces the file at path with text. A new file gets `mode`. An existing one keeps its owner
+// and mode, but other users get no more access than `mode` gives them. A symbolic link is followed.
 //
 // After an error the file has its old content, unless the error is from syncing the directory. In that
 // case the file has the new content, which a crash may still undo.
@@ -141,7 +141,7 @@ func (d Disk) Discard(path string) error {
 }
 
 // replace replaces the file at path with text, without syncing the directory. `like` is the path of a
-// template file; if that file exists, the new file gets its mode and owner.
+// template file; if that file exists, the new file gets its mode and owner, as in WriteFile.
 func (d Disk) replace(path, like string, text []byte, mode fs.FileMode) error {
 	next, err := d.beside(path, like, text, mode)
 	if err != nil {
@@ -172,7 +172,7 @@ func (d Disk) beside(path, like string, text []byte, mode fs.FileMode) (next str
 		}
 	}()
 	if fi, err := os.Stat(like); err == nil {
-		mode = fi.Mode().Perm()
+		mode = fi.Mode().Perm() & (mode | 0o770)
 		if st, ok := fi.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
 			if err := f.Chown(int(st.Uid), int(st.Gid)); err != nil {
 				return "", err

@@ -63,14 +63,14 @@ func TestWriteFile(t *testing.T) {
 	if got, m := content(t, path), mode(t, path); got != "one" || m != 0o640 {
 		t.Errorf("new file holds %q with mode %o; want one, 640", got, m)
 	}
-	if err := os.Chmod(path, 0o604); err != nil {
+	if err := os.Chmod(path, 0o664); err != nil {
 		t.Fatal(err)
 	}
 	if err := WriteFile(path, []byte("two"), 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if got, m := content(t, path), mode(t, path); got != "two" || m != 0o604 {
-		t.Errorf("replaced file holds %q with mode %o; want two, 604", got, m)
+	if got, m := content(t, path), mode(t, path); got != "two" || m != 0o660 {
+		t.Errorf("replaced file holds %q with mode %o; want two, 660", got, m)
 	}
 	alone(t, dir, "cluster.conf")
 }

@@ -40,7 +40,8 @@ func Save(path string, text []byte) error {
 	return Disk{}.SyncDir(filepath.Dir(path))
 }
 
-// keep hard-links the file at path to path.old, if the file exists. If linking fails, it copies the file.
+// keep hard-links the file at path to path.old, if the file exists. Other users lose access. If either
+// fails, it copies the file.
 func keep(path string, hardLink func(from, to string) error) error {
 	fi, err := os.Stat(path)
 	switch {
@@ -56,7 +57,7 @@ func keep(path string, hardLink func(from, to string) error) error {
 	if err := os.Remove(link); err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	if err := hardLink(path, link); err != nil {
+	if os.Chmod(path, fi.Mode()&^0o007) != nil || hardLink(path, link) != nil {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return err

@@ -40,8 +40,8 @@ func TestSaveKeepsTheModeOfTheOld(t *testing.T) {
 	if err := Save(path, []byte("two")); err != nil {
 		t.Fatal(err)
 	}
-	if m := mode(t, path+".old"); m != 0o604 {
-		t.Errorf("mode of the old file = %o, want 604", m)
+	if m := mode(t, path+".old"); m != 0o600 {
+		t.Errorf("mode of the old file = %o, want 600: its own, without the access of others", m)
 	}
 }
 

@@ -82,3 +82,14 @@ func Absent(t *testing.T, errno string) {
 		t.Fatalf("unknown connect_error %q", errno)
 	}
 }
+
+// Private applies a difference from RHCS to the recorded files of a case, each of which begins with its mode: other
+// users cannot read a file that the command has written. `before` has the texts that the case begins with.
+func Private(files, before map[string]string) {
+	for name, file := range files {
+		old, existed := before[name]
+		if text, open := strings.CutPrefix(file, "0644\n"); open && (!existed || text != old) {
+			files[name] = "0640\n" + text
+		}
+	}
+}
