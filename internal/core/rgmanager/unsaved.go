@@ -52,7 +52,8 @@ func (m *Manager) unsavedCopies(s *service) cluster.NodeIDs {
 // themselves, and must know a VM record that is at least as new as the sender's.
 func (m *Manager) releases(ev Unsaved, s *service) bool {
 	_, runs := slices.BinarySearch(ev.Running, s.name)
-	waits := s.MayRun.Has(ev.Node) && !runs && !s.mayBeMigrating()
+	awaited := s.MayRun.Has(ev.Node) || s.Unasked.Has(ev.Node)
+	waits := awaited && !runs && !s.mayBeMigrating()
 	return waits && ev.Stored[s.name].Compare(m.VMRecords[s.name].Version) <= 0 && m.tally(m.conf, m.answering()).Enough() && len(m.answering()) > 0
 }
 
