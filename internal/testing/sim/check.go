@@ -54,6 +54,7 @@ type checks struct {
 	rolling     rolling
 	guests      guests
 	graces      graces
+	additions   additions
 
 	rules
 	causes
@@ -76,8 +77,9 @@ func newChecks() checks {
 		forks: map[location]bool{}, lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
 		planned: plannedStops{stopDurations: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState(),
-		graces: graces{evictedAt: map[cluster.NodeID]int64{}},
-		guests: guests{waitingSince: map[rgmanager.Op]int64{}, poweredOff: map[string]bool{}}}
+		additions: additions{byVM: map[string]*addition{}, seenFiles: map[string]bool{}},
+		graces:    graces{evictedAt: map[cluster.NodeID]int64{}},
+		guests:    guests{waitingSince: map[rgmanager.Op]int64{}, poweredOff: map[string]bool{}}}
 }
 
 // safetyChecks guard against a second copy, lost data and a needless power-off.
@@ -98,6 +100,7 @@ func (s *Sim) fail(invariant, format string, args ...any) {
 // configured checks a configuration that is in force on a node: I5.
 func (s *Sim) configured(p *process, c *conf.Config) {
 	s.trace(p.h.ID, "version %d is in force", c.Version)
+	s.noteActiveFile(p.h, p.core.Text())
 	maps.DeleteFunc(s.frozen, func(name string, _ mark) bool { return c.Service(name) == nil })
 	file := s.settings(p.core.Text()).conf // c also lists the removed services that may still run
 	maps.DeleteFunc(s.disabled, func(name string, _ mark) bool { return file.Service(name) == nil })
@@ -201,6 +204,7 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 // quorumFormed carries the acknowledged disables and freezes into a new quorum (I11).
 func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
 	s.formedAt = s.now
+	s.reviveAdditions()
 	s.noteUnreadStamp(m)
 	s.noteReusedEpoch(m)
 	s.noteRestoredMajority(m, v)

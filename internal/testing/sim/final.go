@@ -129,6 +129,7 @@ func (s *Sim) shouldRun(about subject) bool {
 	switch about.shown.State {
 	case cluster.Stopped:
 		awaited := slices.ContainsFunc(about.status.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
+		awaited = awaited || s.awaitsAbsentHost(s.inStep(), about.service)
 		removed := c.Depend != "" && about.manager.Conf().Service(c.Depend) == nil
 		return s.violated(i10Stopped, about, !awaited && !removed && s.anyNodeCouldRun(about.manager.Conf(), c))
 	case cluster.Disabled:

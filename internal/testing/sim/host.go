@@ -75,6 +75,10 @@ type host struct {
 	aloneSince    int64     // without a quorum of its corosync's
 	hangs         int64     // until then its corosync and its cmand get no processor
 
+	activeFile    string // the cluster.conf that its cmand has activated last
+	shutDownAt    int64  // when it last left a quorum in order to shut down
+	powerHiddenAt int64  // see notePowerHidden
+
 	witness  witnessUser
 	watchdog *watchdogProcess // nil if none runs
 

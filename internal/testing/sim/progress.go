@@ -68,7 +68,8 @@ func (s *Sim) rested() {
 	}
 	for _, svc := range st.Services {
 		nodes := s.eligibleNodes(m.Conf(), m.Conf().Service(svc.Name), fit) // one alone does not start what has failed there
-		if len(nodes) < 2 || !s.startable(m, svc) || !s.requestedToRun(svc.Name) || s.exempt(i10Idle, subject{manager: m, service: svc.Name}) {
+		due := len(nodes) > 1 && s.startable(m, svc) && s.requestedToRun(svc.Name) && !s.awaitsAbsentHost(p, svc.Name)
+		if !due || s.exempt(i10Idle, subject{manager: m, service: svc.Name}) {
 			delete(s.idle, svc.Name)
 			continue
 		}

@@ -63,7 +63,7 @@ func (s *Sim) couldRun(m *rgmanager.Manager, st cluster.Status, c *conf.Service,
 	defined := slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[svc.Name] && h.proc != nil })
 	requestedOff := s.requests.mayHold(svc.Name, cluster.Stop) || s.requests.mayHold("", cluster.Lock)
 	blocked := requestedOff || awaitsDependency || len(m.MayRunOn(svc.Name)) > 0 || len(st.Fencing) > 0
-	if svc.State != cluster.Stopped || blocked || !defined {
+	if svc.State != cluster.Stopped || blocked || !defined || s.awaitsAbsentHost(s.inStep(), svc.Name) {
 		return false
 	}
 	return slices.ContainsFunc(st.Members, func(n cluster.Member) bool {

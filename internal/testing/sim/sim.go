@@ -140,6 +140,7 @@ func build(set settings, seed uint64) *Sim {
 			h.skew = pick(h.rng, skews...)
 		}
 		h.hung = !h.dog && h.rng.IntN(2) == 0
+		h.activeFile = set.text()
 		h.disk = disk{conf: set.text(), vmRecords: map[string]map[string][]byte{}}
 		s.hosts = append(s.hosts, h)
 	}
@@ -148,6 +149,7 @@ func build(set settings, seed uint64) *Sim {
 		s.hosts[(i+1)%len(s.hosts)].Defined[set.full(svc)] = true
 	}
 	s.activeConfigs[set.version] = set.text()
+	s.additions.seenFiles[set.text()] = true
 	return s
 }
 
