@@ -156,7 +156,7 @@ func TestRefusedLogins(t *testing.T) {
 	b := l.browser(t)
 	status, wrongPassword := b.post("/login", "user", "look", "password", "guess")
 	other, wrongName := b.post("/login", "user", "nobody", "password", "guess")
-	if status != 403 || other != 403 || wrongName != wrongPassword || strings.Contains(wrongName, "guess") {
+	if status != 403 || other != 403 || strings.Replace(wrongName, `value="nobody"`, `value="look"`, 1) != wrongPassword || strings.Contains(wrongName, "guess") {
 		t.Errorf("%d\n%s\n%d\n%s", status, wrongPassword, other, wrongName)
 	}
 	if status, text := b.post("/login", "user", "broken", "password", "guess"); status != 503 || !strings.Contains(text, "no helper") {

@@ -9,7 +9,7 @@ import (
 // Limits on open connections. Each one uses about 100 KB, even before a login.
 const (
 	maxConnections = 2000
-	// maxFromNetwork is the limit per IPv4 address or IPv6 /64. It must exceed the limit on event streams
+	// maxFromNetwork is the limit per IPv4 address or IPv6 /64. It must exceed the limit on consoles
 	// (maxStreams), because behind a proxy all requests come from one address.
 	maxFromNetwork = maxStreams + 100
 )

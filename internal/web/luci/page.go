@@ -3,6 +3,7 @@ package luci
 import (
 	"bytes"
 	"cmp"
+	"crypto/rand"
 	"crypto/subtle"
 	"embed"
 	"errors"
@@ -25,7 +26,7 @@ var pageFiles embed.FS
 // pages holds the templates of all pages.
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "left": left, "word": displayName, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
-	"fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
+	"once": rand.Text, "fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
 }).ParseFS(pageFiles, "pages/*.html"))
 
 // request is an HTTP request of a logged-in user.
@@ -44,6 +45,10 @@ type view struct {
 	User    string
 	Token   string // CSRF token for forms
 	Live    bool   // the page reloads itself when the cluster state changes
+	Stamp   string // see request.stamp
+	Address string // the page to which a new login leads
+	Again   string // the URL that a browser without JavaScript loads again
+	Idle    bool   // see session.idle
 	Busy    bool   // one of the user's tasks (background operations) is in progress
 	Menu    []entry
 	Operate bool // the user may operate services
@@ -105,6 +110,12 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 		Operate: permission >= wire.Operate, Admin: permission >= wire.Configure, Banners: banners(p, q.site.now(), title),
 		Actions: name == "service" && permission >= wire.Operate, responds: p.responding(q.site.now())}
 	v.Menu = menu(q.URL.Path, permission, v.Banners)
+	v.Stamp, v.Address, v.Idle = q.stamp(p), "/", q.session.idle()
+	if q.Method == http.MethodGet {
+		query := q.URL.Query()
+		query.Set("auto", "1")
+		v.Address, v.Again = q.URL.RequestURI(), q.URL.Path+"?"+query.Encode()
+	}
 	q.session.mu.Lock()
 	for _, t := range q.session.tasks {
 		v.Tasks = append([]task{*t}, v.Tasks...)
@@ -129,6 +140,11 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	v.Live = (live || v.Busy) && q.Method == http.MethodGet
 	q.w.WriteHeader(cmp.Or(q.code, http.StatusOK))
 	return render(q.w, name, v)
+}
+
+// stamp returns a text that changes whenever the live pages must be loaded again.
+func (q *request) stamp(p picture) string {
+	return fmt.Sprint(q.session.began.UnixNano(), p.Seen, q.session.idle(), p.responding(q.site.now()))
 }
 
 // shown is the time for which the result of a finished task stays visible on all pages.

@@ -2,6 +2,7 @@ package luci
 
 import (
 	"context"
+	"crypto/rand"
 	"embed"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"fangnetz/internal/sys/wait"
 	"fangnetz/internal/web/login"
 )
 
@@ -29,8 +29,8 @@ const (
 	maxConfig      = 16 << 20
 	maxCredentials = 1 << 10 // the part of a login form that is reserved for its own fields
 	maxName        = 256     // user name length; limited because the names of failed logins stay in memory
-	maxStreams     = 500
-	maxHis         = 10 // event streams and consoles per session
+	maxStreams     = 500     // consoles
+	maxHis         = 5       // consoles per session
 	replyTime      = 30 * time.Second
 )
 
@@ -42,6 +42,7 @@ type site struct {
 	feed     *feed
 	sessions sessions
 	delays   delays
+	logins   submissions
 	agents   agents
 	log      *slog.Logger
 	now      func() time.Time
@@ -67,7 +68,7 @@ func (s *site) handler() http.Handler {
 	mux.HandleFunc("GET /login", s.askLogin)
 	mux.HandleFunc("POST /login", s.login)
 	mux.HandleFunc("POST /logout", s.logout)
-	mux.HandleFunc("GET /events", s.events)
+	mux.HandleFunc("GET /seen", s.seen)
 	mux.HandleFunc("GET /console/socket", s.consoleSocket)
 	for path, show := range map[string]func(*request) error{
 		"GET /{$}":     (*request).status,
@@ -154,7 +155,11 @@ var editors = map[string]func(*request, error) error{
 // page wraps a handler that requires a login. It leads users who are not logged in to the login page.
 func (s *site) page(show func(*request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		found := s.sessions.of(r, r.Header.Get("Luci-Refresh") == "" && r.Header.Get("Sec-Fetch-Dest") != "image")
+		automatic := r.Header.Get("Luci-Refresh") != "" || r.Header.Get("Sec-Fetch-Dest") == "image" || r.URL.Query().Has("auto")
+		found := s.sessions.of(r, !automatic)
+		if automatic {
+			found = s.sessions.watching(r, r.URL.Path)
+		}
 		if found == nil {
 			s.requireLogin(w, r)
 			return
@@ -171,8 +176,14 @@ func (s *site) page(show func(*request) error) http.HandlerFunc {
 				return
 			}
 		}
-		if err := show(q); err != nil {
-			q.refuse(err)
+		next, repeated := found.forms.once(r, login.Lifetime, func() string {
+			if err := show(q); err != nil {
+				q.refuse(err)
+			}
+			return w.Header().Get("Location") // a form that has acted redirects to its result
+		})
+		if repeated {
+			q.redirect(next)
 		}
 	}
 }
@@ -212,78 +223,96 @@ func (s *site) requireLogin(w http.ResponseWriter, r *http.Request) {
 }
 
 // askLogin shows the login form. It creates no session; each successful login starts a new one.
-func (s *site) askLogin(w http.ResponseWriter, r *http.Request) { s.showLogin(w, r, http.StatusOK, "") }
+func (s *site) askLogin(w http.ResponseWriter, r *http.Request) {
+	r.Form = url.Values{"to": {r.FormValue("to")}, "once": {rand.Text()}}
+	s.showLogin(w, r, http.StatusOK, "")
+}
 
 func (s *site) showLogin(w http.ResponseWriter, r *http.Request, status int, problem string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	host, _ := os.Hostname() // the host name is no secret, because the TLS certificate contains it
 	render(w, "login", struct {
-		Host, To, Problem string
-		Carried           url.Values
-	}{host, r.FormValue("to"), problem, carried(r)})
+		Host, To, User, Once, Problem string
+		Carried                       url.Values
+	}{host, r.FormValue("to"), r.PostFormValue("user"), r.FormValue("once"), problem, carried(r)})
 }
 
 // carried returns the fields of the editor that a login form carries.
 func carried(r *http.Request) url.Values {
 	fields := maps.Clone(r.PostForm)
-	for _, own := range []string{"user", "password", "code", "to", "token"} {
+	for _, own := range []string{"user", "password", "code", "to", "token", "once"} {
 		delete(fields, own)
 	}
 	return fields
 }
 
-// login checks the submitted user name, password and code, and starts a session.
+// login starts a session, and leads to the page or the editor that has required it.
 func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil || len(r.PostFormValue("user")) > maxName {
 		s.showLogin(w, r, http.StatusBadRequest, "The form cannot be read.")
 		return
 	}
-	user, to := r.PostFormValue("user"), r.PostFormValue("to")
+	id, _ := s.logins.once(r, s.bodyTime, func() string { return s.authenticate(w, r) })
+	if id == "" {
+		return
+	}
+	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: id, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	to, one := r.PostFormValue("to"), s.sessions.byID(id)
+	if editors[to] == nil || len(carried(r)) == 0 || one == nil {
+		http.Redirect(w, r, localPath(to), http.StatusSeeOther)
+		return
+	}
+	r.URL.Path = to
+	(&request{Request: r, site: s, session: one, w: w}).refuse(errOtherSession)
+}
+
+// authenticate checks the submitted user name, password and code. It returns the ID of a new session, or else shows
+// the login form again and returns "".
+func (s *site) authenticate(w http.ResponseWriter, r *http.Request) string {
+	refuse := func(status int, why string) string {
+		s.showLogin(w, r, status, why)
+		return ""
+	}
+	user, code := r.PostFormValue("user"), strings.Join(strings.Fields(r.PostFormValue("code")), "")
 	address, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		address = r.RemoteAddr
 	}
 	if wait := s.delays.begin(address, user); wait > 0 {
 		w.Header().Set("Retry-After", fmt.Sprint(int(wait.Seconds())+1))
-		s.showLogin(w, r, http.StatusTooManyRequests, fmt.Sprintf("Too many failed logins. Try again in %d s.", int(wait.Seconds())+1))
-		return
+		return refuse(http.StatusTooManyRequests, fmt.Sprintf("Too many failed logins. Try again in %d s.", int(wait.Seconds())+1))
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.bodyTime)
+	// A second click cancels this request, and needs its result, because PAM accepts a code only once.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), s.bodyTime)
 	defer cancel()
-	name, a, err := s.open(ctx, user, r.PostFormValue("password"), strings.TrimSpace(r.PostFormValue("code")), address)
-	if errors.Is(err, login.ErrExpired) {
+	name, a, err := s.open(ctx, user, r.PostFormValue("password"), code, address)
+	switch {
+	case errors.Is(err, login.ErrExpired):
 		s.delays.succeed(address, user)
-		s.showLogin(w, r, http.StatusForbidden, "Your password has expired. Change it with passwd on this host, and log in again.")
-		return
-	}
-	if errors.Is(err, login.ErrRefused) {
+		return refuse(http.StatusForbidden, "Your password has expired. Change it with passwd on this host, and log in again.")
+	case errors.Is(err, login.ErrRefused):
 		s.log.Warn("login refused", "user", user, "address", address)
-		s.showLogin(w, r, http.StatusForbidden, "The user name, password or code is incorrect, or the account is locked.")
-		return
-	}
-	if err != nil {
+		return refuse(http.StatusForbidden, "The user name, password or code is incorrect, or the account is locked.")
+	case err != nil:
 		s.log.Error("authentication is unavailable; check luci-login.socket", "err", err)
-		s.showLogin(w, r, http.StatusServiceUnavailable, "Authentication is unavailable: "+err.Error())
-		return
+		if ctx.Err() != nil {
+			err = errors.New("PAM has not answered in time. Try again, or check the modules in /etc/pam.d/luci")
+		}
+		return refuse(http.StatusServiceUnavailable, "Authentication is unavailable: "+err.Error())
 	}
 	s.delays.succeed(address, user)
-	s.sessions.end(r)
+	earlier := s.sessions.end(r)
 	id, ok := s.sessions.add(name, address, a)
-	one := s.sessions.byID(id)
-	if !ok || one == nil {
+	if !ok {
 		a.Close()
-		s.showLogin(w, r, http.StatusServiceUnavailable, "Too many sessions are open. Log out of another session.")
-		return
+		return refuse(http.StatusServiceUnavailable, "Too many sessions are open. Log out of another session.")
+	}
+	if one := s.sessions.byID(id); one != nil && earlier != nil && earlier.user == name {
+		one.inherit(earlier)
 	}
 	s.log.Info("login", "user", name, "address", address)
-	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: id, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
-	if editors[to] == nil || len(carried(r)) == 0 {
-		http.Redirect(w, r, localPath(to), http.StatusSeeOther)
-		return
-	}
-	r.URL.Path = to
-	(&request{Request: r, site: s, session: one, w: w}).refuse(errOtherSession)
+	return id
 }
 
 // localPath returns the redirect target if it is a path on this site, and "/" otherwise. That prevents an open
@@ -304,48 +333,22 @@ func (s *site) logout(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, "/login", http.StatusSeeOther)
 }
 
-// events sends a server-sent event whenever the cluster state changes. The page then reloads itself.
-func (s *site) events(w http.ResponseWriter, r *http.Request) {
-	found := s.sessions.of(r, false)
-	if found == nil {
-		http.Error(w, "not logged in", http.StatusForbidden)
-		return
-	}
-	leave, ok := s.enter(found)
-	if !ok {
-		http.Error(w, "too many pages are open", http.StatusServiceUnavailable)
-		return
-	}
-	defer leave()
-	w.Header().Set("Content-Type", "text/event-stream")
-	rc := http.NewResponseController(w)
-	rc.SetReadDeadline(time.Time{})
-	seen := r.FormValue("seen") // luci's count of cluster state changes when the page was rendered
-	for s.sessions.of(r, false) == found {
-		p, changed := s.feed.now(r.Context())
-		output := ": \n\n" // an empty comment line of the event stream serves as a keep-alive
-		if now := fmt.Sprint(p.Seen); now != seen {
-			seen, output = now, "data: changed\n\n"
-		}
-		if rc.SetWriteDeadline(time.Now().Add(replyTime)) != nil {
-			return
-		}
-		if _, err := fmt.Fprint(w, output); err != nil || rc.Flush() != nil {
-			return
-		}
-		wait.Sleep(r.Context(), time.Second) // combines rapid changes into one reload
-		select {
-		case <-changed:
-		case <-time.After(20 * time.Second):
-		case <-r.Context().Done():
-			return
-		case <-s.ending.Done():
-			return
-		}
+// seen answers the question that each open page asks every second: whether it is still current. The status 401 follows
+// a logout, and 403 any other end of the session.
+func (s *site) seen(w http.ResponseWriter, r *http.Request) {
+	found := s.sessions.watching(r, r.FormValue("page"))
+	switch {
+	case sessionID(r) == "":
+		http.Error(w, "logged out", http.StatusUnauthorized)
+	case found == nil:
+		http.Error(w, "the session has ended", http.StatusForbidden)
+	default:
+		p, _ := s.feed.now(r.Context())
+		fmt.Fprint(w, (&request{site: s, session: found}).stamp(p))
 	}
 }
 
-// enter counts an event stream of a session until the returned function is called. It reports false if a limit
+// enter counts a console of a session until the returned function is called. It reports false if a limit
 // is reached.
 func (s *site) enter(one *session) (leave func(), ok bool) {
 	one.mu.Lock()

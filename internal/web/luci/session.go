@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,7 +38,7 @@ type session struct {
 	account account
 	cmand   *wire.Client // connects as the user
 	began   time.Time
-	ended   chan struct{} // closed by sessions.remove
+	ended   chan struct{} // closed by session.end
 
 	mu         sync.Mutex
 	used       time.Time
@@ -49,7 +51,33 @@ type session struct {
 	origins    []origin // of the latest forms, oldest first
 	masker     masker
 
-	lookups lookups // has its own lock
+	lookups lookups     // has its own lock
+	forms   submissions // likewise
+}
+
+// idle reports whether the session has lost its account. It can then only show the Status page.
+func (s *session) idle() bool {
+	select {
+	case <-s.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// end closes the session's account and its consoles. The caller must hold sessions.mu.
+func (s *session) end() {
+	if !s.idle() {
+		close(s.ended)
+		s.account.Close()
+	}
+}
+
+// inherit takes over the unfinished edits of an earlier session.
+func (s *session) inherit(earlier *session) {
+	earlier.mu.Lock()
+	defer earlier.mu.Unlock()
+	s.draft, s.origins, s.masker = earlier.draft, slices.Clone(earlier.origins), masker{slices.Clone(earlier.masker.values)}
 }
 
 // sessions holds all sessions by ID. They are lost when luci exits.
@@ -64,6 +92,11 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expire()
+	for id, other := range s.all {
+		if len(s.all) >= maxSessions && other.idle() {
+			s.remove(id)
+		}
+	}
 	if len(s.all) >= maxSessions {
 		return "", false
 	}
@@ -88,56 +121,72 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 	return id, true
 }
 
-// of returns the session of a request, or nil. manualFenceResult is true if the user caused the request, and false for
-// an automatic request, which does not keep the session alive.
+// of returns the session of a request, or nil if it has none that may act. `manual` is true if the user caused the
+// request, and false for an automatic request, which does not keep the session from becoming idle.
 func (s *sessions) of(r *http.Request, manual bool) *session {
-	c, err := r.Cookie(cookieName)
-	if err != nil {
+	found := s.byID(sessionID(r))
+	if found == nil || found.idle() {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.expire()
-	found := s.all[c.Value]
-	if found != nil && manual {
+	if manual {
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		found.used = s.now()
 	}
 	return found
 }
 
-// byID returns a session, or nil.
+// watching returns the session that may update a page automatically, or nil. An idle one may update only Status.
+func (s *sessions) watching(r *http.Request, page string) *session {
+	if path, _, _ := strings.Cut(page, "?"); path == "/" {
+		return s.byID(sessionID(r))
+	}
+	return s.of(r, false)
+}
+
+// sessionID returns the ID in a request's cookie, or "".
+func sessionID(r *http.Request) string {
+	c, err := r.Cookie(cookieName)
+	if err != nil {
+		return ""
+	}
+	return c.Value
+}
+
+// byID returns a session, which may be idle, or nil.
 func (s *sessions) byID(id string) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.expire()
 	return s.all[id]
 }
 
-// end logs out the session to which a request belongs.
-func (s *sessions) end(r *http.Request) {
-	c, err := r.Cookie(cookieName)
-	if err != nil {
-		return
-	}
+// end logs out the session to which a request belongs, and returns it, or nil.
+func (s *sessions) end(r *http.Request) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.all[c.Value] != nil {
-		s.remove(c.Value)
+	found := s.all[sessionID(r)]
+	if found != nil {
+		s.remove(sessionID(r))
 	}
+	return found
 }
 
-// remove ends a session and its consoles. The caller must hold s.mu.
+// remove ends a session, and forgets it. The caller must hold s.mu.
 func (s *sessions) remove(id string) {
-	close(s.all[id].ended)
-	s.all[id].account.Close()
+	s.all[id].end()
 	delete(s.all, id)
 }
 
-// expire ends the sessions that are idle or too old. The caller must hold s.mu.
+// expire removes the sessions that are too old, and makes the unused ones idle. The caller must hold s.mu.
 func (s *sessions) expire() {
 	now := s.now()
 	for id, one := range s.all {
-		if now.Sub(one.used) >= idleTime || now.Sub(one.began) >= login.Lifetime {
+		switch {
+		case now.Sub(one.began) >= login.Lifetime:
 			s.remove(id)
+		case now.Sub(one.used) >= idleTime:
+			one.end()
 		}
 	}
 }
@@ -145,6 +194,9 @@ func (s *sessions) expire() {
 // may returns the user's permission level, so that pages offer only permitted actions. cmand itself enforces
 // the permissions. If cmand does not respond, the result is the last known level.
 func (s *session) may(ctx context.Context, now time.Time) wire.Permission {
+	if s.idle() {
+		return wire.Inspect
+	}
 	s.mu.Lock()
 	permission, fresh := s.permission, now.Sub(s.asked) < time.Minute
 	s.mu.Unlock()

@@ -1,12 +1,11 @@
 // Shows the display of a VM. luci sends notices on the WebSocket until the VM has a display, and noVNC then takes
-// the socket over. When it closes, the page opens the next one, and so follows the VM.
+// the socket over. When it closes, the page opens the next one, and so follows the VM. It uses `automatic` from watch.js.
 import RFB from "./novnc/core/rfb.js";
 import Keys from "./novnc/core/input/keysym.js";
 
 const element = id => document.getElementById(id);
 const query = "?service=" + encodeURIComponent(element("console").dataset.service);
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
-const automatic = {"Luci-Refresh": "1"}; // such a request does not keep the session alive
 
 let rfb = null; // set while connected
 let hadInput = false;

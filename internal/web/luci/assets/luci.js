@@ -1,4 +1,4 @@
-// Loads the page again when cmand says that something has changed, and changes what
+// Loads the page again when watch.js finds that something has changed, and changes what
 // differs. Without it the browser reloads the page now and then.
 "use strict";
 
@@ -28,24 +28,18 @@ function morph(was, is) {
   }
 }
 
-async function refresh() {
-  const answer = await fetch(location.href, {headers: {"Luci-Refresh": "1"}});
+update = async () => {
+  const answer = await fetch(location.href, {headers: automatic, signal: AbortSignal.timeout(5 * patience)});
   if (answer.redirected) return location.reload();
-  if (!answer.ok && document.querySelector("[data-scripted]")) return; // a console outlasts a restart of cmand
+  if (!answer.ok && document.querySelector("[data-scripted]")) throw new Error("no page"); // a console outlasts a restart of cmand
   const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
+  if (!fresh.getElementById("main")) throw new Error("no page"); // such as the error of a proxy
+  if (submitting()) return;
   const focused = document.activeElement;
-  for (const part of ["nav", "main", "footer"]) {
-    const next = fresh.querySelector(part);
-    if (next) morph(document.querySelector(part), next);
-  }
+  for (const part of ["header", "main", "footer"]) morph(document.querySelector(part), fresh.querySelector(part));
   if (focused !== document.activeElement) focused?.focus({preventScroll: true}); // a row that moves loses the focus
-}
+};
 
 const closeMenu = () => document.getElementById("more")?.removeAttribute("open");
 addEventListener("click", event => { if (!event.target.closest("#more")) closeMenu(); });
 addEventListener("keydown", event => { if (event.key === "Escape") closeMenu(); });
-
-const events = new EventSource("/events?seen=" + document.getElementById("main").dataset.seen);
-let again = null;
-events.onmessage = () => { clearTimeout(again); again = setTimeout(() => refresh().catch(() => {}), 100); };
-addEventListener("pagehide", () => events.close());
