@@ -23,7 +23,7 @@ var guests = []lab.Guest{{Name: "vm1", Memory: 384, Ballast: 192, Unit: 1}, {Nam
 
 // run goes from the first boot to a host's death and return.
 func (s *story) run() {
-	for _, part := range []func(){s.boot, s.setUp, s.startVMs, s.migrate, s.compare, s.pullCable, s.die} {
+	for _, part := range []func(){s.boot, s.setUp, s.startVMs, s.migrate, s.pullCable, s.die} {
 		if s.err == nil {
 			part()
 		}
@@ -109,43 +109,17 @@ func (s *story) awaitCounter(h *lab.Host, guest string) time.Duration {
 // migrate moves vm1 to host2 through cmand's SSH connection.
 func (s *story) migrate() {
 	s.narrate("Live-migrate vm1 to host2")
-	s.measured("clusvcadm --migrate", s.host2, func() time.Duration {
-		_, took := s.do(s.host1, "clusvcadm", "--migrate", "vm:vm1", "-m", s.host2.ClusterName())
-		return took
-	})
-	s.do(s.host2, "clustat", "-s", "vm:vm1")
-}
-
-// compare moves it home again as libvirt alone does through SSH. The service is
-// frozen meanwhile, so that the cluster does not interfere.
-func (s *story) compare() {
-	s.narrate("For comparison, freeze vm1 and migrate it to host1 and back with virsh")
-	s.do(s.host2, "clusvcadm", "--freeze", "vm:vm1")
-	s.measured("virsh --p2p --tunnelled", s.host1, func() time.Duration {
-		_, took := s.do(s.host2, "virsh", "-q", "migrate", "--live", "--p2p", "--tunnelled", "vm1", "qemu+ssh://host1-cluster.example.com/system")
-		return took
-	})
-	// And back, so that the frozen service is where the cluster knows it.
-	s.do(s.host1, "virsh", "-q", "migrate", "--live", "--p2p", "--tunnelled", "vm1", "qemu+ssh://host2-cluster.example.com/system")
-	s.do(s.host2, "clusvcadm", "--unfreeze", "vm:vm1")
-}
-
-// measured runs a migration of vm1 to a host and prints its figures.
-func (s *story) measured(way string, to *lab.Host, move func() time.Duration) {
-	if s.err != nil {
-		return
-	}
 	w := s.lab.Watch("vm1")
-	took := move()
-	s.awaitCounter(to, "vm1")
+	_, took := s.do(s.host1, "clusvcadm", "--migrate", "vm:vm1", "-m", s.host2.ClusterName())
+	s.awaitCounter(s.host2, "vm1")
 	seen, err := w.Stop()
 	s.check(err)
+	mib := s.moved(s.host1)
 	if s.err != nil {
 		return
 	}
-	mib := s.moved(to)
-	s.took("%s: %s in total, guest downtime at most %s, %.0f MiB at %.0f MiB/s", way, round(took), round(longestPause(seen)),
-		mib, mib/took.Seconds())
+	s.took("%s in total, guest downtime at most %s, %.0f MiB at %.0f MiB/s", round(took), round(longestPause(seen)), mib, mib/took.Seconds())
+	s.do(s.host2, "clustat", "-s", "vm:vm1")
 }
 
 func longestPause(seen []lab.Seen) (pause time.Duration) {
@@ -155,36 +129,21 @@ func longestPause(seen []lab.Seen) (pause time.Duration) {
 	return pause
 }
 
-// moved is how much memory the migration of vm1 to a host has carried, MiB: as
-// libvirt counted it on that host, or as cmand logged it on the other one.
-func (s *story) moved(to *lab.Host) float64 {
-	out, err := to.Run(s.ctx, "virsh", "domjobinfo", "vm1", "--completed", "--keep-completed", "--rawstats")
-	s.check(err)
-	if found := libvirtCount.FindStringSubmatch(out.Stdout); found != nil {
-		n, err := strconv.ParseFloat(found[1], 64)
-		s.check(err)
-		return n / (1 << 20)
-	}
-	from := s.host1
-	if to == s.host1 {
-		from = s.host2
-	}
+var cmandCount = regexp.MustCompile(`msg=migrated service=vm:vm1 .*memory="(\d+) MiB"`)
+
+// moved returns how many MiB of memory the migration of vm1 has carried, by the log of its source.
+func (s *story) moved(from *lab.Host) float64 {
 	log, err := from.ReadFile("/var/log/cmand.log")
 	s.check(err)
-	all := cmandCount.FindAllStringSubmatch(log, -1)
-	if len(all) == 0 {
-		s.check(fmt.Errorf("neither libvirt nor cmand reported how much memory was transferred to %s", to.Name))
+	found := cmandCount.FindStringSubmatch(log)
+	if found == nil {
+		s.check(fmt.Errorf("cmand on %s has not logged how much memory was transferred", from.Name))
 		return 0
 	}
-	n, err := strconv.ParseFloat(all[len(all)-1][1], 64)
+	n, err := strconv.ParseFloat(found[1], 64)
 	s.check(err)
 	return n
 }
-
-var (
-	libvirtCount = regexp.MustCompile(`data_processed: *(\d+)`)
-	cmandCount   = regexp.MustCompile(`msg=migrated service=vm:vm1 .*memory="(\d+) MiB"`)
-)
 
 // pullCable takes host2 off the cluster network. Its guests must keep running there.
 func (s *story) pullCable() {
