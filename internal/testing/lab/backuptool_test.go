@@ -125,8 +125,10 @@ func (p backupPair) freezeDuringMoves(t *testing.T) {
 	must(t, migration().Err())
 	p.awaitCount(t, p.host1)
 
+	turnOffGuard(t, p.Hosts...)
 	shell(t, p.host1, "virsh domfsfreeze linux && "+migrateTo("linux", p.host2))
 	p.awaitCount(t, p.host2)
+	run(t, p.host1, "ccs", "--change", "rm", "start_guard=1")
 
 	run(t, p.host2, "virsh", "domfsfreeze", "linux")
 	drain := inBackground(t, p.host1, "clusvcadm --drain "+p.host2.ClusterName())

@@ -28,6 +28,7 @@ func BenchmarkMigration(b *testing.B) {
 	l.configureSSHD(b, "DisableForwarding yes\n")
 	b.Run("idle/clusvcadm-relay", func(b *testing.B) { l.measure(b, "idle", migrateCommand) })
 
+	turnOffGuard(b, l.Hosts...)
 	run(b, l.host1, "clusvcadm", "--maintenance", "on")
 	for _, vm := range []string{"idle", "busy"} {
 		b.Run(vm+"/virsh-tcp", func(b *testing.B) { l.measure(b, vm, virshCommand+"tcp://TARGET") })

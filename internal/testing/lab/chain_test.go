@@ -78,7 +78,7 @@ func TestSnapshotOfALostHost(t *testing.T) {
 	p := witnessPairIn(t, rack(t, 2, programs(t)...), "waits")
 	waits, discarded := p.guests[0], p.add(t, writer{name: "discarded"})
 	victim, forger := p.add(t, writer{name: "victim"}), p.add(t, writer{name: "victim2"})
-	p.form(t, ` start_guard="1"`, "")
+	p.form(t, withoutGuard...)
 	p.place(t, p.host1, waits, discarded, victim)
 	shell(t, p.host1, "clusvcadm --sync vm:victim2")
 	setBMCs(t, false, p.host1)

@@ -18,6 +18,7 @@ func TestFabric(t *testing.T) {
 	r.host3 = r.Host("host3")
 	r.disk = newStubDisk(t, r.Hosts)
 	r.daemon = `override_time="2"`
+	r.rm = `start_guard="0"` // so that virsh can start a guest on the fenced host
 	r.devices = func(h *Host) string {
 		if h != r.host1 {
 			return ipmi("power-"+h.Name, h.PowerAddress(), `action="off"`)

@@ -19,6 +19,7 @@ type rig struct {
 	daemon  string               // attributes of <fence_daemon>
 	timeout int                  // inquorate_timeout; 0: 20
 	token   time.Duration        // 0: 2 s
+	rm      string               // further attributes of <rm>
 	extra   string               // further children of <rm>
 	node    func(h *Host) string // what is in the host's <clusternode>
 	devices func(h *Host) string // <fencedevice> lines of the host's own
@@ -44,7 +45,7 @@ func (r *rig) text(version int) string {
   <fencedevices>
 %s  </fencedevices>
 %s</cluster>
-`, version, r.daemon, cmp.Or(r.token, 2*time.Second).Milliseconds(), cman, nodes.String(), devices.String(), strings.NewReplacer(` autostart="0"`, "", "</rm>", r.extra+"</rm>", "<rm ", fmt.Sprintf(`<rm inquorate_timeout="%d" `, cmp.Or(r.timeout, 20))).Replace(services(r.homes)))
+`, version, r.daemon, cmp.Or(r.token, 2*time.Second).Milliseconds(), cman, nodes.String(), devices.String(), strings.NewReplacer(` autostart="0"`, "", "</rm>", r.extra+"</rm>", "<rm ", fmt.Sprintf(`<rm inquorate_timeout="%d" %s `, cmp.Or(r.timeout, 20), r.rm)).Replace(services(r.homes)))
 }
 
 // ipmi is a <fencedevice> for fence_ipmilan at that address.

@@ -85,7 +85,7 @@ func startGuestCluster(t *testing.T, r *rig) {
 	t.Helper()
 	hosts, survivor, key := r.Hosts[:2], r.Hosts[2], strings.Repeat(rand.Text(), 8)
 	hostConf := regexp.MustCompile(`(?s)<rm .*</rm>`).ReplaceAllLiteralString(Article{Version: 1, Services: true}.Text(hosts),
-		`<rm start_guard="1"><vm name="vm1" xmlfile="/root/vm1.xml" autostart="0" recovery="relocate"/></rm>`)
+		`<rm><vm name="vm1" xmlfile="/root/vm1.xml" autostart="0" recovery="relocate"/></rm>`)
 	for _, h := range r.Hosts {
 		files := map[string]string{confFile: hostConf, "/etc/cluster/fence_xvm.key": key,
 			"/root/vm1.xml": Guest{Name: "vm1"}.XML(), "/etc/fence_virt.conf": fmt.Sprintf(fenceVirtConf, h.number)}

@@ -101,11 +101,11 @@ func TestMountedDisk(t *testing.T) {
 	}
 }
 
-// TestQuorumDiskOnAGuest needs no start guard, which a file of RHCS does not have.
+// TestQuorumDiskOnAGuest needs no start guard.
 func TestQuorumDiskOnAGuest(t *testing.T) {
 	prereq.Long(t)
 	p := newToolPair(t, 2)
-	p.form(t, ` start_guard="1"`, "")
+	p.form(t, withoutGuard...)
 	shell(t, p.host1, "clusvcadm -e vm:web && clusvcadm --sync vm:web")
 	p.wantOnlyOn(t, "web", p.host1, 1)
 	wantFailure(t, p.host2, "echo y | mkqdisk -l q -c "+lunPath("web"), "is a disk of the VM web")

@@ -20,12 +20,7 @@ func TestMaintenance(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := newRig(t, 3)
-	r.devices = func(h *Host) string { return ipmi("bmc-"+h.Name, h.PowerAddress(), `action="off"`) }
-	r.node = func(h *Host) string {
-		return fmt.Sprintf(`<fence><method name="power"><device name="bmc-%s"/></method></fence>`, h.Name)
-	}
-	r.form(t, r.host1, r.host2)
+	r := formAbsenceRig(t, 3)
 	pids := func() (all []int) {
 		for _, h := range r.homes {
 			awaitService(t, 2*time.Minute, "vm:"+homeVM(h), "started "+h.ClusterName(), r.Hosts...)

@@ -105,7 +105,7 @@ func (r *methodRig) wrongPlug(t *testing.T) {
 	}
 	awaitDark(t, 30*time.Second, r.host3)
 	dark := time.Now()
-	awaitService(t, 30*time.Second, "vm:vm3", "started "+r.host1.ClusterName(), r.host1)
+	awaitService(t, time.Minute, "vm:vm3", "started "+r.host1.ClusterName(), r.host1) // its device is unproven
 	if at, err := r.host1.Started("vm3"); err != nil || at.Before(found) {
 		t.Errorf("vm3 was started on host1 at %s (%v), and host3 was in the ring at %s", at, err, found)
 	}

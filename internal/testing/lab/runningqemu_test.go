@@ -185,7 +185,7 @@ func TestAddedBesideACutOffHost(t *testing.T) {
 	must(t, p.host2.Cut(t.Context(), Cluster))
 	awaitMatch(t, p.host1, "is unreachable", "clustat", "--check")
 	try(t, p.host1, "timeout", "20", "ccs", "--addvm", "early", "--activate")
-	awaitOutputWithin(t, witnessDeadline, p.host1, "has ended only managed guests", "sh", "-c", "clustat --check; true")
+	awaitOutputWithin(t, witnessDeadline, p.host1, "which has been offline since it was added", "sh", "-c", "clustat --check; true")
 	must(t, p.host2.Mend(t.Context(), Cluster))
 	p.awaitGuests(t, p.host2, unmanaged[0])
 }

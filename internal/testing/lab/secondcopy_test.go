@@ -11,7 +11,7 @@ import (
 func TestNoSecondCopy(t *testing.T) {
 	prereq.Long(t)
 	p := newToolPair(t, 3)
-	p.form(t, ` start_guard="1"`, "")
+	p.form(t, withoutGuard...)
 	run(t, p.host1, "clusvcadm", "-e", "vm:web")
 	p.wantOnlyOn(t, "web", p.host1, 1)
 	p.step(t, "wrong migration_mapping", func(t *testing.T) {

@@ -30,6 +30,19 @@ func (p *toolPair) refusePlaybook(t *testing.T) {
 	p.wantOnlyOn(t, "web", p.host1, 1)
 }
 
+// awaitGuard waits until libvirt runs the guard's hook on some hosts.
+func awaitGuard(t *testing.T, hosts ...*Host) {
+	t.Helper()
+	awaitOnEach(t, "[ -x "+startguard.HookFile+" -a ! -e /run/cluster/guard/unloaded ]", hosts...)
+}
+
+// turnOffGuard changes the running cluster of some hosts, and waits until they have removed the hook.
+func turnOffGuard(t testing.TB, hosts ...*Host) {
+	t.Helper()
+	run(t, hosts[0], "ccs", "-i", "--change", "rm", "start_guard=0")
+	awaitOnEach(t, "[ ! -e "+startguard.HookFile+" ]", hosts...)
+}
+
 // These sed programs turn the definition of web into that of another domain.
 const (
 	withoutUUID = "/<uuid>/d;"
@@ -45,13 +58,11 @@ func createEdited(edits string) string {
 func TestStartGuard(t *testing.T) {
 	prereq.Long(t)
 	p := newToolPair(t, 2)
-	p.form(t, ` start_guard="1"`, "")
+	p.form(t, withoutGuard...)
 	shell(t, p.host1, "clusvcadm -e vm:web && clusvcadm --sync vm:web")
 	p.step(t, "one change turns it on", func(t *testing.T) {
 		wantOutput(t, p.host1, "cmand doctor; ccs --change rm start_guard=1", "ccs --change rm start_guard=1")
-		for _, h := range p.Hosts {
-			awaitScript(t, h, "[ -x "+startguard.HookFile+" -a ! -e /run/cluster/guard/unloaded ]")
-		}
+		awaitGuard(t, p.Hosts...)
 	})
 	p.step(t, "playbook", p.refusePlaybook)
 	p.step(t, "other names", p.refuseOtherNames)
@@ -86,7 +97,9 @@ func (p *toolPair) guardMigrations(t *testing.T) {
 	run(t, p.host2, "touch", "/root/refuse")
 	wantFailure(t, p.host1, migrateTo("web", p.host2), "Hook script")
 	wantFailure(t, p.host2, "rm /root/refuse; virsh start --paused web", "refuses this start")
-	shell(t, p.host1, "ccs --change rm status_poll_interval=1 && "+migrateTo("web", p.host2))
+	wantFailure(t, p.host1, migrateTo("web", p.host2), "refuses this migration")
+	wantFailure(t, p.host2, "virsh start --paused web", "refuses this start")
+	shell(t, p.host1, "ccs --change rm status_poll_interval=1 && clusvcadm -M vm:web -m "+p.host2.ClusterName())
 	p.wantOnlyOn(t, "web", p.host2, 1)
 	run(t, p.host1, "clusvcadm", "-M", "vm:web", "-m", p.host1.ClusterName())
 	p.wantOnlyOn(t, "web", p.host1, 1)

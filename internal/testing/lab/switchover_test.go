@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/testing/prereq"
 )
 
@@ -310,7 +311,7 @@ func TestSwitchoverWithoutCorosync(t *testing.T) {
 	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, terminations("corosync")...)
 }
 
-// TestSwitchoverResumedCopy resumes the source's copy while no cmand can prevent that.
+// TestSwitchoverResumedCopy resumes the source's copy while neither cmand nor its hook can prevent that.
 func TestSwitchoverResumedCopy(t *testing.T) {
 	prereq.Long(t)
 	l := newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{})
@@ -318,7 +319,7 @@ func TestSwitchoverResumedCopy(t *testing.T) {
 	l.host1.Signal(syscall.SIGKILL, Named("libvirtd"))
 	l.host1.Signal(syscall.SIGKILL, Named("cmand"))
 	release()
-	shell(t, l.host1, "sed -i s/perform3_done/confirm3_cancelled/ /run/libvirt/qemu/vm1.xml; /etc/rc.boot libvirtd")
+	shell(t, l.host1, "rm "+startguard.RestartHookFile+"; sed -i s/perform3_done/confirm3_cancelled/ /run/libvirt/qemu/vm1.xml; /etc/rc.boot libvirtd")
 	l.guest.awaitWrite(t, time.Minute, time.Now().Add(-time.Second), l.host1)
 	l.startUnit(t, l.host1)
 	awaitScript(t, l.host1, "! pgrep -f '[g]uest=vm1,'")

@@ -128,7 +128,18 @@ func (c *vmCluster) renameAndRecreate(t *testing.T) {
 	wantOutput(t, c.host1, "virsh domuuid web; clusvcadm -d vm:web", uuid)
 }
 
+// withoutGuard turns the start guard off, until the returned function is called.
+func (c *vmCluster) withoutGuard(t *testing.T) (restore func()) {
+	c.version++
+	turnOffGuard(t, c.Hosts...)
+	return func() {
+		c.updateVMs(t, c.vms)
+		awaitGuard(t, c.Hosts...)
+	}
+}
+
 func (c *vmCluster) manualMigration(t *testing.T) {
+	defer c.withoutGuard(t)()
 	inShared(t, c.host1, "virsh setmaxmem legacy 80M --config; clusvcadm --sync legacy")
 	run(t, c.host1, "virsh", "migrate", "--live", "--unsafe", "--p2p", "--tunnelled", "legacy", "qemu+ssh://"+c.host2.ClusterName()+"/system")
 	awaitService(t, vmDeadline, "vm:legacy", "started "+c.host2.ClusterName(), c.host2)

@@ -68,6 +68,9 @@ func witnessPairIn(t *testing.T, l *Lab, guests ...string) *witnessPair {
 // noOutageTimeout is the edit for form that gives the fast failover after a pulled cord.
 var noOutageTimeout = []string{` outage_timeout="180"`, ""}
 
+// withoutGuard is the edit for form that turns the start guard off.
+var withoutGuard = []string{`start_guard="1"`, `start_guard="0"`}
+
 // form starts the cluster. `edits` are pairs of an old and a new text in cluster.conf.
 func (p *witnessPair) form(t *testing.T, edits ...string) {
 	t.Helper()
