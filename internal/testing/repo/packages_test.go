@@ -136,11 +136,11 @@ END`, `^403\n303\n$`, ``, ``},
 		{"or its cmand is stopped", `PATH=/old:$PATH ` + install, `Setting up fangnetz`, ``, ``},
 		{"<quorumd> does not prevent an upgrade", `sed -i 's,<clusternodes>,<quorumd label="q"/>&,' /etc/cluster/cluster.conf; PATH=/old:$PATH ` + install,
 			`Setting up fangnetz`, ``, ``},
-		{"the upgrades have kept libvirt's hooks", listHooks, `^fangnetz other\n$`, ``, ``},
+		{"the upgrades have kept libvirt's hooks", listHooks, `^(fangnetz other\n){2}$`, ``, ``},
 		{"a removal stops cmand and keeps what it knew", `echo state >/var/lib/cmand/epoch; dpkg --no-triggers --remove fangnetz
 			cat /var/lib/cmand/epoch /etc/default/cman; head -1 /usr/sbin/fence_ack_manual; ls /usr/sbin/fence_ack_manual.fence-agents 2>&1 || true`,
 			`state(.|\n)*#mine\n#!/bin/bash\n.*No such file`, `stop luci.service cmannotifyd.service cmand.service ricci.service\n(.|\n)*unmask corosync.service`, ``},
-		{"the removal has deleted only cmand's hook", listHooks, `^other\n$`, ``, ``},
+		{"the removal has deleted only cmand's hooks", listHooks, `^(other\n){2}$`, ``, ``},
 		{"installed again, it is as before", install, `masked corosync.service`, ``, ``},
 		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o -path '/var/cache/fangnetz*' -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
 			`\n/etc/cluster\n/etc/cluster/cluster.conf\n$`, ``, ``},
@@ -151,8 +151,8 @@ END`, `^403\n303\n$`, ``, ``},
 }
 
 const (
-	addHooks  = "mkdir -p /etc/libvirt/hooks/qemu.d; touch /etc/libvirt/hooks/qemu.d/{fangnetz,other}\n"
-	listHooks = "cd /etc/libvirt/hooks/qemu.d; echo *"
+	addHooks  = "mkdir -p /etc/libvirt/hooks/{daemon,qemu}.d; touch /etc/libvirt/hooks/{daemon,qemu}.d/{fangnetz,other}\n"
+	listHooks = "for dir in /etc/libvirt/hooks/{daemon,qemu}.d; do cd $dir; echo *; done"
 )
 
 type packageStep struct {

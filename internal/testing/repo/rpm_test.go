@@ -40,7 +40,7 @@ func TestRPMPackage(t *testing.T) {
 			ls -L /etc/rc.d/init.d/rgmanager; rpm --verify --nodeps fangnetz; cmand --version`, `password-auth`, ``, ``},
 		{"an upgrade restarts the labelled cmand and keeps settings", `echo '#mine' >>/etc/sysconfig/cman; ` + upgrade + `tail -1 /etc/sysconfig/cman`,
 			`#mine\n$`, label + `(.|\n)*try-restart cmand.service`, `stop|disable|-r fangnetz`},
-		{"an upgrade keeps libvirt's hooks", addHooks + upgrade + listHooks, `\bfangnetz other\n$`, ``, ``},
+		{"an upgrade keeps libvirt's hooks", addHooks + upgrade + listHooks, `\b(fangnetz other\n){2}$`, ``, ``},
 		{"a host that uses libvirtd keeps it", `touch /active; ` + upgrade, ``, `try-restart cmand.service`, `start virt`},
 		{"a policy without the types does not fail the upgrade", `touch /no-policy; ` + upgrade + `rm /no-policy`,
 			`cannot set the SELinux labels`, `try-restart cmand.service`, `restorecon`},
@@ -50,7 +50,7 @@ func TestRPMPackage(t *testing.T) {
 		{"a removal stops and disables cmand, and keeps its state", `systemctl --quiet enable cmand; echo state >/var/lib/cmand/epoch; ` + remove +
 			`cat /var/lib/cmand/epoch; tail -1 /etc/sysconfig/cman.rpmsave; find /etc/systemd /usr/lib/systemd /usr/sbin -name 'cmand*'`,
 			`state\n#mine\n$`, `stop luci.service cmannotifyd.service cmand.service ricci.service\nsemodule -X 200 -r fangnetz\n`, ``},
-		{"the removal has deleted only cmand's hook", listHooks, `^other\n$`, ``, ``},
+		{"the removal has deleted only cmand's hooks", listHooks, `^(other\n){2}$`, ``, ``},
 		{"without SELinux, its tools are not run", `rm /etc/selinux/config; ` + install + remove, ``, ``, `semodule|restorecon`},
 	})
 }
