@@ -58,15 +58,20 @@ func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (o
 		return err
 	}
 	defer unlock()
+	if err := c.beginEdit(ctx); err != nil {
+		return err
+	}
 	root, err := c.load(ctx)
 	if err != nil {
 		return err
 	}
 	before := asRead.write(root)
 	text, err := edit(root)
-	if err == nil {
-		err = c.store(ctx, before, root)
+	if err != nil {
+		c.namePendingEdit(ctx)
+		return err
 	}
+	err = c.store(ctx, before, root)
 	if err == nil && text != "" {
 		c.println("%s", text)
 	}

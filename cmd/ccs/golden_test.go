@@ -258,14 +258,16 @@ func (h *fakeHost) read(context.Context) (string, error) {
 	return text, nil
 }
 
-func (h *fakeHost) stage(_ context.Context, text string, _ bool) error {
+func (h *fakeHost) stage(_ context.Context, text, _ string, _ bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.confs[h.name] = text
 	return nil
 }
 
-func (h *fakeHost) install(ctx context.Context, text string) error { return h.stage(ctx, text, false) }
+func (h *fakeHost) install(ctx context.Context, text string) error {
+	return h.stage(ctx, text, "", false)
+}
 
 func (h *fakeHost) validate(ctx context.Context, text string) conf.Faults {
 	next, err := conf.Parse("cluster.conf", []byte(text))
@@ -280,7 +282,7 @@ func (h *fakeHost) validate(ctx context.Context, text string) conf.Faults {
 	return append(findings, effects...)
 }
 
-func (h *fakeHost) push(_ context.Context, text string) ([]string, error) {
+func (h *fakeHost) push(_ context.Context, text, _ string) ([]string, error) {
 	if slices.Contains(h.down, h.name) {
 		return nil, errDown
 	}

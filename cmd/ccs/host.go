@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,9 +26,8 @@ type host interface {
 	// read returns the host's cluster.conf, or fs.ErrNotExist if there is none.
 	read(ctx context.Context) (string, error)
 	// stage writes the host's cluster.conf and marks it as a pending edit, one that has not been activated;
-	// see conf.IsPendingEdit. If `everywhere` is true, stage records that all other nodes receive the same
-	// edit.
-	stage(ctx context.Context, text string, everywhere bool) error
+	// see conf.Marker. If `everywhere` is true, stage records that all other nodes receive the same edit.
+	stage(ctx context.Context, text, base string, everywhere bool) error
 	// install writes the host's cluster.conf as the configuration for the next start of the cluster.
 	install(ctx context.Context, text string) error
 	// validate asks the host's cmand to check the configuration text, and returns the problems found. If
@@ -36,7 +35,7 @@ type host interface {
 	validate(ctx context.Context, text string) conf.Faults
 	// push asks the host's cmand to activate the configuration text on all members or none, and returns the
 	// members that accepted it. It returns errDown if cmand is not running, and a *refused if cmand refuses.
-	push(ctx context.Context, text string) (members []string, err error)
+	push(ctx context.Context, text, base string) (members []string, err error)
 	status(ctx context.Context) (cluster.Status, cluster.VoteTable, error)
 	// readKeys reads the host's corosync key from file. An empty name means the default file.
 	readKeys(ctx context.Context, file string) (keyState, error)
@@ -79,7 +78,7 @@ const (
 
 func (m *shellHost) lock(ctx context.Context) (func(), error) { return m.hold(ctx, m.conf) }
 
-func sum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+func sum(text string) string { return conf.Sum([]byte(text)) }
 
 // readScript prints "there" and the file $f, or "none". test(1) cannot tell a missing file from one in a closed directory.
 const readScript = `if [ -e "$f" ] && [ ! -f "$f" ]; then echo "not a regular file" >&2; exit 1; fi
@@ -111,7 +110,7 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 // changed since then, because cmand and some editors take no lock.
 //
 // $w is empty if ccs did not read the file from this host. The file may then hold a pending edit that exists
-// only on this node, as recorded in the marker file $e. The script saves such an edit as $r, unless the edit
+// only on this node, as recorded in the marker file $e. The script saves such an edit as $r and notes that in $o, unless the edit
 // matches $l, the SHA-256 of the configuration that ccs read last.
 //
 // Without -d, the sync of Rust coreutils flushes all file systems, and so waits for a hung share.
@@ -119,11 +118,14 @@ const written = `set -e; umask 027; f=$(readlink -f "$f"); t=$(mktemp "$f.XXXXXX
 if [ -e "$f" ]; then chmod o= "$f" 2>/dev/null || true; cp -p "$f" "$t"; chmod o= "$t"; else chmod 640 "$t"; fi
 cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync -d "$t"; sum=$(sha256sum <"$t")
 if [ "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f") && [ "${now%% *}" != "$w" ]; then echo "another program changed the file; try again" >&2; exit 1; fi
-if [ -z "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f" | cut -d" " -f1) && [ "$now" != "$l" ] && [ "$(cat "$e" 2>/dev/null)" = "$now" ]; then cp -p "$f" "$r"; echo replaced; fi
+if [ -z "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f" | cut -d" " -f1) && [ "$now" != "$l" ] && grep -Eqs "^$now( base=|\$)" "$e"; then
+	cp -p "$f" "$r"; echo "  an edit that ccs has overwritten from another node" >"$o"; echo replaced
+fi
 `
 
 func (m *shellHost) write(ctx context.Context, text, mark string) error {
-	names := fmt.Sprintf("n=%d; w=%s; l=%s; f=%s; e=%s; r=%s; ", len(text), m.was, *m.lastRead, ssh.Quote(m.conf), ssh.Quote(conf.PendingEditFile(m.conf)), ssh.Quote(conf.ReplacedEditFile(m.conf)))
+	names := fmt.Sprintf("n=%d; w=%s; l=%s; f=%s; e=%s; r=%s; o=%s; ", len(text), m.was, *m.lastRead, ssh.Quote(m.conf),
+		ssh.Quote(conf.PendingEditFile(m.conf)), ssh.Quote(conf.ReplacedEditFile(m.conf)), ssh.Quote(conf.LostEditFile(m.conf)))
 	output, err := m.script(ctx, names+written+mark+`; mv -f "$t" "$f"; sync -d "$(dirname "$f")"`, text)
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", m.conf, err)
@@ -137,16 +139,17 @@ func (m *shellHost) write(ctx context.Context, text, mark string) error {
 	return nil
 }
 
-func (m *shellHost) stage(ctx context.Context, text string, everywhere bool) error {
+func (m *shellHost) stage(ctx context.Context, text, base string, everywhere bool) error {
 	word := ""
 	if everywhere {
 		word = " everywhere"
 	}
-	return m.write(ctx, text, `echo "${sum%% *}`+word+`" >"$e"`)
+	base = cmp.Or(base, conf.Sum(conf.Portable([]byte(text))))
+	return m.write(ctx, text, `echo "${sum%% *}`+word+` base=`+base+`" >"$e"`)
 }
 
 func (m *shellHost) install(ctx context.Context, text string) error {
-	return m.write(ctx, text, `rm -f "$e"`)
+	return m.write(ctx, text, `rm -f "$e"; [ ! -d `+ssh.Quote(m.stateDir+"/config")+` ] || echo "installed=${sum%% *}" >"$e"`)
 }
 
 // refused is the error for an update that cmand did not activate.
@@ -154,7 +157,7 @@ type refused struct{ text string }
 
 func (r *refused) Error() string { return r.text }
 
-func (m *shellHost) push(ctx context.Context, text string) ([]string, error) {
+func (m *shellHost) push(ctx context.Context, text, base string) ([]string, error) {
 	st, err := m.client.Status(ctx)
 	if err != nil {
 		return nil, m.unanswered(err)
@@ -162,7 +165,7 @@ func (m *shellHost) push(ctx context.Context, text string) ([]string, error) {
 	if err := renewLocks(); err != nil {
 		return nil, &refused{err.Error()}
 	}
-	answer, err := m.client.Update(ctx, m.conf, []byte(text))
+	answer, err := m.client.UpdateFrom(ctx, base, m.conf, []byte(text))
 	if err != nil {
 		return nil, fmt.Errorf("cmand did not answer, so the update may or may not have been made: %s", wire.SystemError(err))
 	}
@@ -176,6 +179,9 @@ func (m *shellHost) push(ctx context.Context, text string) ([]string, error) {
 	}
 	if len(answer.Faults) > 0 || answer.Problem != "" {
 		return nil, &refused{strings.Join(words, "\n")}
+	}
+	for _, line := range answer.UndoWarnings() {
+		fmt.Fprintln(os.Stderr, line)
 	}
 	var members []string
 	for _, n := range st.Members {

@@ -32,7 +32,7 @@ func (*fakeCmand) Status(context.Context) (cluster.Status, error) {
 	return cluster.Status{Members: []cluster.Member{{Name: "n1", Online: true}, {Name: "n2"}}}, nil
 }
 
-func (f *fakeCmand) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnswer, error) {
+func (f *fakeCmand) Update(_ context.Context, _, _ string, text []byte) (wire.UpdateAnswer, error) {
 	if strings.Contains(string(text), "refuse") {
 		return wire.UpdateAnswer{Problem: wire.UpdateNeedsQuorum}, nil
 	}
@@ -99,7 +99,7 @@ func TestHosts(t *testing.T) {
 			if _, err := m.read(ctx); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("no file: %v", err)
 			}
-			if _, err := m.push(ctx, "<cluster/>"); !errors.Is(err, errDown) {
+			if _, err := m.push(ctx, "<cluster/>", ""); !errors.Is(err, errDown) {
 				t.Errorf("no cmand: %v", err)
 			}
 			written := func(text string, edited bool, mode fs.FileMode) {
@@ -109,14 +109,14 @@ func TestHosts(t *testing.T) {
 				if err != nil || serr != nil || got != text || fi.Mode() != mode {
 					t.Fatalf("it holds %q, %v, %v; want %q, %v", got, err, fi.Mode(), text, mode)
 				}
-				if conf.IsPendingEdit(file, []byte(text)) != edited {
+				if conf.ReadMarker(file).Pending([]byte(text)) != edited {
 					t.Errorf("%q: it is an edit: %v; want %v", text, !edited, edited)
 				}
 				if left, _ := filepath.Glob(file + ".*"); len(left) > 0 {
 					t.Errorf("left behind: %q", left)
 				}
 			}
-			edit := func(ctx context.Context, text string) error { return m.stage(ctx, text, false) }
+			edit := func(ctx context.Context, text string) error { return m.stage(ctx, text, "", false) }
 			for _, step := range []struct {
 				write  func(context.Context, string) error
 				text   string
@@ -166,7 +166,7 @@ func TestHosts(t *testing.T) {
 			// What another program has left there is kept, unless all nodes have it.
 			replaced := func(want string) {
 				t.Helper()
-				if err := hostOf(file).stage(ctx, "<cluster/>", true); err != nil {
+				if err := hostOf(file).stage(ctx, "<cluster/>", "", true); err != nil {
 					t.Fatal(err)
 				}
 				if text, _ := os.ReadFile(conf.ReplacedEditFile(file)); string(text) != want {
@@ -197,11 +197,11 @@ func TestHosts(t *testing.T) {
 			cmand := &fakeCmand{}
 			wiretest.Serve(t, cmand, true)
 			m = hostOf(file)
-			members, err := m.push(ctx, "<cluster/>")
+			members, err := m.push(ctx, "<cluster/>", "")
 			if err != nil || !slices.Equal(members, []string{"n1"}) || cmand.text != "<cluster/>" {
 				t.Errorf("pushed %q to %q: %v", cmand.text, members, err)
 			}
-			if _, err := m.push(ctx, "<refuse/>"); err == nil || err.Error() != wire.UpdateNeedsQuorum {
+			if _, err := m.push(ctx, "<refuse/>", ""); err == nil || err.Error() != wire.UpdateNeedsQuorum {
 				t.Errorf("a refusal: %v", err)
 			}
 			if err := m.power(ctx, "echo no unit >&2; exit 5"); err == nil || !strings.HasSuffix(err.Error(), "no unit") {
@@ -253,7 +253,7 @@ func TestRemoteLockEndsWithItsHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	release()
-	_, pushed := remote.push(ctx, "<cluster/>")
+	_, pushed := remote.push(ctx, "<cluster/>", "")
 	for _, err := range []error{pushed, remote.install(ctx, "<cluster/>"), local.install(ctx, "<cluster/>")} {
 		if err == nil || !strings.Contains(err.Error(), "has ended") {
 			t.Errorf("a write without the lock: %v", err)

@@ -90,7 +90,7 @@ func TestKeyDistribution(t *testing.T) {
 			if keys != tc.keys || status != tc.status || !strings.Contains(out, tc.output) {
 				t.Errorf("keys %q, exit status %d, output:\n%s", keys, status, out)
 			}
-			if got := content("n2/cluster.conf"); status == 0 && (got != content("new.conf") || conf.IsPendingEdit("n2/cluster.conf", []byte(got))) {
+			if got := content("n2/cluster.conf"); status == 0 && (got != content("new.conf") || conf.ReadMarker("n2/cluster.conf").Pending([]byte(got))) {
 				t.Errorf("the file is changed or only staged:\n%s", got)
 			}
 		})
@@ -106,7 +106,7 @@ func TestRunningNodeDecidesTheKey(t *testing.T) {
 
 func TestSyncToNamedNodes(t *testing.T) {
 	status, out := directoryNodes(t, map[string]string{"n1/authkey-new": "next"})("ccs_sync -f new.conf -i n1 n2:11111")
-	if status != 0 || content("n3/cluster.conf") != "" || content("n2/authkey-new") != "next" || !conf.IsPendingEdit("n2/cluster.conf", []byte(threeNodes)) {
+	if status != 0 || content("n3/cluster.conf") != "" || content("n2/authkey-new") != "next" || !conf.ReadMarker("n2/cluster.conf").Pending([]byte(threeNodes)) {
 		t.Errorf("exit status %d, output:\n%s", status, out)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"fangnetz/internal/admin/backup"
@@ -116,4 +117,10 @@ func (m *shellHost) script(ctx context.Context, text, stdin string) (string, err
 	ctx, cancel := context.WithTimeout(ctx, fileTime)
 	defer cancel()
 	return m.shell(ctx, text, stdin)
+}
+
+// activate activates an edit of the active configuration.
+func (l *live) activate(ctx context.Context, next []byte) error {
+	_, err := l.push(ctx, string(next), strconv.Itoa(l.config.Version))
+	return err
 }

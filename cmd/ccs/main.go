@@ -53,6 +53,7 @@ type command struct {
 	was            []byte                 // the -f file as last read; nil if it was not read since the last write
 	hosts          map[string]reached     // connection results by host name
 	lastRead       string                 // SHA-256 of the cluster.conf that was read last
+	base           string                 // see conf.Marker.Base; empty unless the host's own cluster.conf is edited
 	seen           atomic.Pointer[[]byte] // the cluster.conf last read from a host or its cmand; see linkNames
 	warned         bool
 	activated      bool // a running cluster has activated a configuration

@@ -297,7 +297,7 @@ func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
 
 func (r *rack) Objections(context.Context, []byte) ([]string, error) { return r.objections, nil }
 
-func (r *rack) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnswer, error) {
+func (r *rack) Update(_ context.Context, _, _ string, text []byte) (wire.UpdateAnswer, error) {
 	err := r.step("update", func() {
 		r.history = append(r.history, string(text))
 		for name, running := range r.running {

@@ -73,7 +73,7 @@ func (s *setupCluster) Act(_ context.Context, a wire.Action) (wire.Answer, error
 	return wire.Answer{}, nil
 }
 
-func (s *setupCluster) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnswer, error) {
+func (s *setupCluster) Update(_ context.Context, _, _ string, text []byte) (wire.UpdateAnswer, error) {
 	if !s.step("update") {
 		return wire.UpdateAnswer{Problem: "disk full"}, nil
 	}
@@ -229,7 +229,7 @@ func TestRestoreCluster(t *testing.T) {
 				return
 			}
 			for _, n := range []string{"n1/", "n2/", "n3/"} {
-				active := content(n+"cluster.conf") == threeNodes && !conf.IsPendingEdit(n+"cluster.conf", []byte(threeNodes))
+				active := content(n+"cluster.conf") == threeNodes && !conf.ReadMarker(n+"cluster.conf").Pending([]byte(threeNodes))
 				if status != 0 || !active || !strings.Contains(content(n+"intent.json"), "Restored") || len(content(n+"authkey")) != keySize {
 					t.Errorf("%s is not restored; exit status %d:\n%s", n, status, out)
 				}

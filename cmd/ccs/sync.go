@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ func (c *command) send(ctx context.Context, name, text string, activate bool) er
 	if activate {
 		return c.activate(ctx, once(append([]string{name}, nodesOf(text)...)), text)
 	}
-	return h.stage(ctx, text, false)
+	return h.stage(ctx, text, c.base, false)
 }
 
 // report prints the warnings among faults, and also the errors if withErrors is set.
@@ -43,6 +44,9 @@ func (c *command) sync(ctx context.Context, _ string) error {
 		return err
 	}
 	defer unlock()
+	if err := c.beginEdit(ctx); err != nil {
+		return err
+	}
 	root, err := c.loadCluster(ctx)
 	if err != nil {
 		return err
@@ -66,10 +70,13 @@ func (c *command) sync(ctx context.Context, _ string) error {
 	if c.q.has("activate") {
 		return c.activate(ctx, nodes, text)
 	}
+	if err := c.refuseStale(ctx, nodes, text); err != nil {
+		return err
+	}
 	for _, name := range nodes {
 		h, err := c.reach(ctx, name)
 		if err == nil {
-			err = h.stage(ctx, text, true)
+			err = h.stage(ctx, text, c.base, true)
 		}
 		if err != nil {
 			return err
@@ -126,7 +133,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 			return slices.ContainsFunc(faults, func(f conf.Fault) bool { return f.Severity == conf.Warning && f.Message == line })
 		})
 		added := c.additionOn(ctx, h, text)
-		members, err := h.push(ctx, text)
+		members, err := h.push(ctx, text, cmp.Or(c.base, sum(text)))
 		if errors.Is(err, errDown) {
 			// cmand may be running on another node, so connect to the remaining ones in parallel.
 			c.dial(ctx, asked...)
@@ -136,6 +143,9 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		c.report(faults, false)
 		if err == nil {
 			c.activated = true
+			if own, ok := c.hosts[c.hostName()].host.(*shellHost); ok && c.base != "" {
+				own.takeLostEdit(ctx) // this update has continued that edit
+			}
 			if added.services != nil { // --sync activates an edit for the second time
 				c.added = added
 			}
@@ -147,6 +157,9 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 	if unreached != nil {
 		// Do not treat the cluster as stopped: it may be running on an unreachable node.
 		return unreached
+	}
+	if err := c.refuseStale(ctx, nodes, text); err != nil {
+		return err
 	}
 	// Print the errors but continue, because scripts build a new cluster step by step, and the intermediate
 	// files are incomplete.
@@ -162,7 +175,7 @@ func (c *command) install(ctx context.Context, nodes []string, text string, stop
 	if err := c.shareKey(ctx, nodes, text); err != nil {
 		return err
 	}
-	stage := func(h host, ctx context.Context, text string) error { return h.stage(ctx, text, true) }
+	stage := func(h host, ctx context.Context, text string) error { return h.stage(ctx, text, c.base, true) }
 	steps := []func(host, context.Context, string) error{stage}
 	if stopped {
 		steps = append(steps, host.install)

@@ -197,6 +197,9 @@ const maxAttempts = 20
 func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error), judge judge) (_ *live, changed bool, err error) {
 	for attempt := 1; ; attempt++ {
 		next, err := edit(l)
+		if err != nil {
+			c.namePendingEdit(ctx)
+		}
 		if err != nil || next == nil {
 			return l, false, err
 		}
@@ -204,9 +207,12 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 		if err == nil && judge != nil {
 			warnings, err = judge(ctx, l, next, warnings)
 		}
-		warnings = append(warnings, l.replacedEdit(ctx)...)
+		for _, change := range l.pendingChanges(ctx) {
+			warnings = append(warnings, fmt.Sprintf("the update replaces an edit of %s that was never activated: %s", l.conf, change))
+		}
 		if err == nil && !c.q.has("dry-run") {
-			if _, err = l.push(ctx, string(next)); err != nil { // another update may still be in progress
+			err = l.activate(ctx, next)
+			if err != nil { // another update may still be in progress
 				wait.Sleep(ctx, 500*time.Millisecond+rand.N(time.Second))
 			}
 		}
@@ -237,18 +243,15 @@ func (l *live) dryRun(ctx context.Context, next []byte) (warnings []string, err 
 	return warnings, nil
 }
 
-// replacedEdit returns a warning for each change in the host's cluster.conf that is not active.
-func (l *live) replacedEdit(ctx context.Context) (warnings []string) {
+// pendingChanges returns the changes in the host's cluster.conf that are not active.
+func (l *live) pendingChanges(ctx context.Context) []conf.Change {
 	text, err := l.read(ctx)
 	edited, err1 := conf.Parse(l.conf, []byte(text))
 	active, err2 := conf.Parse("active", l.text)
 	if errors.Join(err, err1, err2) != nil {
 		return nil
 	}
-	for _, change := range conf.Diff(active, edited) {
-		warnings = append(warnings, fmt.Sprintf("the update replaces an edit of %s that was never activated: %s", l.conf, change))
-	}
-	return warnings
+	return conf.Diff(active, edited)
 }
 
 func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []string) (*live, error) {

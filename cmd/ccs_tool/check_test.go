@@ -147,7 +147,7 @@ func TestCheck(t *testing.T) {
 				`c:5:51: warning: "elsewhere" is this host, but no local interface has its address 192.0.2.7; check /etc/hosts`},
 		{"another host's address is its own matter", `"node2"`, `"elsewhere"`, ""},
 		{"no key file", ` keyfile="/etc/cluster/key"`, ``,
-			`c:2:10: advice: the corosync key is derived from the cluster name: anyone on the cluster network who knows the name can join and control the cluster; run ccs_tool genkey to create a random key`},
+			`c:2:10: advice: the corosync key is derived from the cluster name: anyone on the cluster network who knows the name can join and control the cluster; cmand replaces it with a random key when all nodes are members`},
 		{"a group of this host", `two_node="1"`, `two_node="1" admin_group="admins"`, ""},
 		{"a group that this host does not have", `two_node="1"`, `two_node="1" admin_group="admin"`,
 			`c:3:22: warning: group "admin" does not exist on this host: only root can administer the cluster here`},

@@ -302,7 +302,7 @@ func (s *stateCmand) Membership(context.Context) (cluster.VoteTable, error) {
 	return m, nil
 }
 
-func (s *stateCmand) Update(_ context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
+func (s *stateCmand) Update(_ context.Context, _, file string, text []byte) (wire.UpdateAnswer, error) {
 	draft, err := conf.Edit(file, text)
 	if err != nil {
 		s.t.Errorf("cmand was sent what is not well-formed: %v", err)

@@ -46,10 +46,13 @@ func (s subcommand) help() string {
 		"Recovery policy", "restart, restart-disable, relocate or disable").Replace(text)
 }
 
-const updateHelp = `Usage: ccs_tool update <file>
+const updateHelp = `Usage: ccs_tool update [--force] <file>
 
 Validate the file and activate it on all members. Its config_version must be
 greater than the active one. Use "ccs_tool diff <file>" to preview the effect.
+
+A file that may be an outdated copy is refused if it would stop a running
+service or drop a fence device. --force activates it nevertheless.
 
 Example:
 

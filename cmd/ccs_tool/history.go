@@ -70,5 +70,5 @@ func (c *command) rollback(q options) int {
 		}
 		return 0
 	}
-	return c.end(c.send(q.ctx, name, name, text))
+	return c.end(c.send(q.ctx, strconv.Itoa(now.Version), name, name, text))
 }

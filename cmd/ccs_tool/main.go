@@ -19,6 +19,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"fangnetz/internal/admin/confcheck"
 	"fangnetz/internal/api/wire"
@@ -58,6 +59,7 @@ type command struct {
 	host           *confcheck.Host
 	compat         compatMode
 	verbose        bool
+	force          bool // the update may undo later changes
 }
 
 // act dispatches on the first argument, which must match exactly (docs/dev/rhcs/ccs_tool.md, "Command line, 3.x").
@@ -71,6 +73,9 @@ func (c *command) act(ctx context.Context, argv0 string, args []string) int {
 		args = []string{"help"}
 	}
 	word, args := args[0], args[1:]
+	if i := slices.Index(args, "--force"); word == "update" && i >= 0 {
+		c.force, args = true, slices.Delete(args, i, i+1)
+	}
 	switch {
 	case word == "-h" && !c.verbose || word == "help":
 		io.WriteString(c.stdout, c.compat.usage)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"fangnetz/internal/api/wire"
@@ -31,7 +32,8 @@ func (c *command) push(ctx context.Context, file string) string {
 	if err != nil {
 		return "Unable to get the current working directory."
 	}
-	if _, err := c.client.Status(ctx); err != nil {
+	st, err := c.client.Status(ctx)
+	if err != nil {
 		return "Unable to connect to the CCS daemon: " + wire.SystemError(err)
 	}
 	text, err := conf.ReadFile(path)
@@ -44,13 +46,17 @@ func (c *command) push(ctx context.Context, file string) string {
 	if problem := c.flaws(file, path, text); problem != "" {
 		return problem
 	}
-	return c.send(ctx, file, path, text)
+	base := ""
+	if c.force {
+		base = strconv.Itoa(st.Cluster.ConfigVersion)
+	}
+	return c.send(ctx, base, file, path, text)
 }
 
 // send asks cmand to activate the configuration text on all nodes. It returns an error message, or "" on
 // success. Errors that have a position use `file` as the file name; errors about the whole text use `path`.
-func (c *command) send(ctx context.Context, file, path string, text []byte) string {
-	answer, err := c.client.Update(ctx, file, text)
+func (c *command) send(ctx context.Context, base, file, path string, text []byte) string {
+	answer, err := c.client.UpdateFrom(ctx, base, file, text)
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		return "cmand refused the request: " + refusal.Message
 	}
@@ -128,7 +134,7 @@ func (c *command) flaws(file, path string, text []byte) string {
 // outcome prints cmand's answer and returns an error message, or "" on success. On stderr, it lists the
 // members that did not accept the new version, whether or not the update failed.
 func (c *command) outcome(path string, answer wire.UpdateAnswer) string {
-	for _, warning := range answer.Warnings {
+	for _, warning := range append(answer.Warnings, answer.UndoWarnings()...) {
 		fmt.Fprintln(c.stderr, warning)
 	}
 	for _, n := range answer.Nodes {

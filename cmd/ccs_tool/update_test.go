@@ -59,7 +59,7 @@ func (f *fakeCmand) Status(context.Context) (cluster.Status, error) {
 	}}, nil
 }
 
-func (f *fakeCmand) Update(_ context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
+func (f *fakeCmand) Update(_ context.Context, _, file string, text []byte) (wire.UpdateAnswer, error) {
 	f.took <- file + ": " + string(text)
 	if f.broken {
 		panic(http.ErrAbortHandler) // the connection breaks

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"syscall"
 
 	"fangnetz/internal/api/wire"
@@ -58,7 +59,7 @@ func (c *command) push(ctx context.Context, text []byte, report func(string)) in
 	if err != nil {
 		return c.die("Error loading configuration in corosync/cman: %s", wire.SystemError(err))
 	}
-	for _, fault := range append(answer.Warnings, answer.Faults...) {
+	for _, fault := range slices.Concat(answer.Warnings, answer.UndoWarnings(), answer.Faults) {
 		fmt.Fprintln(c.stderr, fault)
 	}
 	for _, n := range answer.Nodes {

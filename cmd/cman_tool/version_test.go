@@ -24,7 +24,7 @@ func (u *updated) Status(context.Context) (cluster.Status, error) {
 	return cluster.Status{Cluster: cluster.Info{ConfigVersion: 7}}, nil
 }
 
-func (u *updated) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnswer, error) {
+func (u *updated) Update(_ context.Context, _, _ string, text []byte) (wire.UpdateAnswer, error) {
 	u.got = string(text)
 	return u.answer, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
@@ -134,7 +135,7 @@ func serveAbort(b wire.Backend, r *http.Request, a wire.ServiceRequest) (any, er
 
 // serveUpdate activates a new cluster.conf.
 //
-//	> PUT /v1/config?file=/root/cluster.conf
+//	> PUT /v1/config?base=7&file=/root/cluster.conf
 //	> <?xml version="1.0"?><cluster name="alpha" config_version="8">...
 //	< 200 {"from":7,"to":8}
 func serveUpdate(b wire.Backend, r *http.Request) (any, error) {
@@ -142,7 +143,11 @@ func serveUpdate(b wire.Backend, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, unreadable(err)
 	}
-	return b.Update(r.Context(), r.URL.Query().Get("file"), text)
+	base := r.URL.Query().Get("base")
+	if matched, _ := regexp.MatchString(`^(|[1-9][0-9]{0,9}|[0-9a-f]{64})$`, base); !matched {
+		return nil, &wire.Refusal{Code: wire.BadRequest, Message: fmt.Sprintf("base %q is neither a version nor a SHA-256", base)}
+	}
+	return b.Update(r.Context(), base, r.URL.Query().Get("file"), text)
 }
 
 // serveAck confirms that a node that is waiting to be fenced is down.

@@ -106,7 +106,7 @@ func (readable) Config(context.Context, int) (wire.ConfigText, error)      { ret
 func (readable) ConfigHistory(context.Context) ([]wire.ConfigEntry, error) { return nil, nil }
 func (readable) Objections(context.Context, []byte) ([]string, error)      { return nil, nil }
 func (readable) Watch(context.Context, func(wire.Event) error) error       { return nil }
-func (readable) Update(context.Context, string, []byte) (wire.UpdateAnswer, error) {
+func (readable) Update(context.Context, string, string, []byte) (wire.UpdateAnswer, error) {
 	return wire.UpdateAnswer{}, nil
 }
 

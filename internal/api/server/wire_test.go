@@ -59,7 +59,7 @@ func (f *fake) AbortMigration(context.Context, string) error { return nil }
 func (f *fake) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	return f.act(ctx, a)
 }
-func (f *fake) Update(_ context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
+func (f *fake) Update(_ context.Context, _, file string, text []byte) (wire.UpdateAnswer, error) {
 	return f.update(file, text)
 }
 func (f *fake) AckFence(_ context.Context, node string) error { return f.ack(node) }

@@ -112,10 +112,19 @@ func (c *Client) AbortMigration(ctx context.Context, service string) error {
 
 // Update asks cmand to activate a new cluster.conf. `file` is the name to show in error messages.
 func (c *Client) Update(ctx context.Context, file string, text []byte) (UpdateAnswer, error) {
+	return c.UpdateFrom(ctx, "", file, text)
+}
+
+// UpdateFrom is Update for a text whose base may be known. `base` is that version's number, or the SHA-256 of its text.
+func (c *Client) UpdateFrom(ctx context.Context, base, file string, text []byte) (UpdateAnswer, error) {
 	if len(text) > MaxConfig {
 		return UpdateAnswer{}, &Refusal{BadRequest, fmt.Sprintf("%s is larger than %d bytes", file, MaxConfig)}
 	}
-	return ask[UpdateAnswer](ctx, c, "PUT", ConfigPath+"?"+url.Values{"file": {file}}.Encode(), text)
+	query := url.Values{"file": {file}}
+	if base != "" {
+		query.Set("base", base)
+	}
+	return ask[UpdateAnswer](ctx, c, "PUT", ConfigPath+"?"+query.Encode(), text)
 }
 
 // AckFence confirms to cmand that node is down, so that it counts as fenced.

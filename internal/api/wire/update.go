@@ -11,10 +11,20 @@ type UpdateAnswer struct {
 	Faults []string `json:"faults,omitempty"`
 	// Warnings are the findings that do not block the update, in the same format.
 	Warnings []string `json:"warnings,omitempty"`
+	// Undone lists the changes of earlier updates that this one has undone, if it named no base.
+	Undone []string `json:"undone,omitempty"`
 	// Problem is the reason why the update was refused, as ccs_tool prints it.
 	Problem string `json:"problem,omitempty"`
 	// Nodes lists the members that did not accept the update, in cluster.conf's order.
 	Nodes []NodeProblem `json:"nodes,omitempty"`
+}
+
+// UndoWarnings words UpdateAnswer.Undone.
+func (a UpdateAnswer) UndoWarnings() (lines []string) {
+	for _, change := range a.Undone {
+		lines = append(lines, "warning: the update has undone an earlier change: "+change)
+	}
+	return lines
 }
 
 // NodeProblem describes a failure on one node.

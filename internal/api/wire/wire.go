@@ -80,7 +80,8 @@ type Backend interface {
 	// that requested the migration receives the outcome.
 	AbortMigration(ctx context.Context, service string) error
 	// Update activates the given cluster.conf on all nodes. `file` is the name to show in error messages.
-	Update(ctx context.Context, file string, text []byte) (UpdateAnswer, error)
+	// `base` is as in Client.UpdateFrom.
+	Update(ctx context.Context, base, file string, text []byte) (UpdateAnswer, error)
 	ConfigBackend
 	// AckFence accepts the administrator's confirmation that node is down, and completes the pending
 	// fencing of that node as a success.
@@ -102,6 +103,7 @@ type Action struct {
 	ByDomain bool           `json:"by_domain,omitempty"` // let the failover domain pick the node (clusvcadm -e -F)
 	DryRun   bool           `json:"dry_run,omitempty"`   // only report what would happen
 	Force    bool           `json:"force,omitempty"`     // for maintenance-on: proceed even if DLM lockspaces exist
+	Brief    bool           `json:"-"`                   // see rgmanager.Request; only cmand sets it
 }
 
 // Answer is the response to an Action.

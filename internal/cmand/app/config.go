@@ -10,7 +10,8 @@ import (
 )
 
 // configuration returns the text that this node starts with: cluster.conf, or the last active configuration
-// if active is set or the file holds an edit that has not been activated.
+// if active is set or the file holds an edit that has not been activated. An older file applies only if ccs has
+// installed it.
 //
 // Callers set active if the cluster kept running without this cmand: corosync still runs on this host, or
 // this node left so that the other nodes could form a membership. The file may then contain a partial edit, or
@@ -22,8 +23,17 @@ import (
 func configuration(p paths, active bool, log *slog.Logger) ([]byte, error) {
 	text, err := conf.ReadFile(p.config)
 	kept := daemon.LastConfig(p.stateDir)
-	pending := conf.IsPendingEdit(p.config, text)
+	marker := conf.ReadMarker(p.config)
+	pending, installed := marker.Pending(text), marker.Installed(text)
 	text, kept = conf.Portable(text), conf.Portable(kept)
+	file, err1 := conf.Parse(p.config, text)
+	last, err2 := conf.Parse(p.config, kept)
+	if err1 == nil && err2 == nil && file.IsOlderThan(last) && !installed {
+		c, _ := last.Config()
+		log.Warn("the configuration file is older than the last active configuration and is ignored; to go back to it, stop the cluster and run ccs_sync -f",
+			"file", p.config, "in_force", c.Version)
+		return kept, nil
+	}
 	if active || pending {
 		if kept != nil && !bytes.Equal(kept, text) {
 			if doc, kerr := conf.Parse(p.config, kept); kerr == nil {

@@ -25,8 +25,8 @@ type storedInstallation struct {
 
 func installationFile(p paths) string { return filepath.Join(p.stateDir, "installation.json") }
 
-// installationID returns the value of rgmanager.Member.Installation. A blank state directory gets a new one, and so
-// does a backup that was restored on other hardware.
+// installationID returns the value of rgmanager.Member.Installation. A blank state directory gets a new one. Other
+// hardware extends it, so that a restored backup differs from the host that it replaces.
 func installationID(p paths, hardware string) (string, error) {
 	var stored storedInstallation
 	text, err := os.ReadFile(installationFile(p))
@@ -37,7 +37,7 @@ func installationID(p paths, hardware string) (string, error) {
 	if valid && (hardware == "" || hardware == stored.Hardware) {
 		return stored.ID, nil
 	}
-	stored = storedInstallation{installationFormat, rand.Text(), hardware}
+	stored = storedInstallation{installationFormat, stored.ID + rand.Text(), hardware}
 	text, err = json.Marshal(stored)
 	if err == nil {
 		err = atomicfile.WriteFile(installationFile(p), text, 0o644)

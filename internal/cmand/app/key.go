@@ -63,6 +63,8 @@ func startRing(ctx context.Context, p paths, c *conf.Config, o corosync.Options,
 	switch {
 	case !errors.As(err, &other):
 		return ring, err
+	case o.Ring.KeyFile == "":
+		return nil, fmt.Errorf("%w, and this host has no key file; run ccs_sync on a member, which copies the key here. Retrying", err)
 	case !other.Outvoted:
 		return nil, fmt.Errorf("%w, and too few nodes share this node's key; retrying. %s must be identical on all nodes", err, file)
 	}

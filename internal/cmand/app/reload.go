@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/api/wire"
@@ -48,7 +49,7 @@ func reload(ctx context.Context, p paths, stdout io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%s; the update may or may not have been made", wire.SystemError(err))
 	}
-	problems := append(answer.Warnings, answer.Faults...)
+	problems := slices.Concat(answer.Warnings, answer.UndoWarnings(), answer.Faults)
 	for _, n := range answer.Nodes {
 		problems = append(problems, n.Node+": "+n.Problem)
 	}

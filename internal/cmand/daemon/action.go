@@ -157,8 +157,9 @@ func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 			if err := d.o.Disk.Activate(d.o.Config, []byte(a.Text)); err != nil {
 				return err
 			}
+			d.dropMarker()
 			if err := d.remember(func(r *StoredClaim) { r.Version = a.Version }); err != nil {
-				d.log.Warn("cannot remove the pending-edit marker; the next start may treat cluster.conf as an unactivated edit", "err", err)
+				d.log.Warn("cannot record the active version of cluster.conf", "err", err)
 			}
 			return nil
 		}))

@@ -80,7 +80,7 @@ func TestProofLastsAsLongAsTheWiring(t *testing.T) {
 		o.Pass(time.Minute)
 		for i, c := range [][3]string{{`"old"`, `"new"`, "[node1 node3] []"}, {`plug="2"`, `plug="7"`, "[node1 node2 node3] []"}} {
 			text := strings.NewReplacer(c[0], c[1], `version="1"`, fmt.Sprintf(`version="%d"`, i+2)).Replace(config)
-			a, err := o.Node(1).Update(t.Context(), "f", []byte(text))
+			a, err := o.Node(1).Update(t.Context(), "", "f", []byte(text))
 			if got := o.report(t); a.To != i+2 || !strings.HasPrefix(got, c[2]) {
 				t.Errorf("%q: %s; update: %+v, %v", c, got, a, err)
 			}

@@ -25,11 +25,15 @@ import (
 // so their mode is 0600.
 type configHistory struct {
 	*link
-	o        *Options
-	proposed rgmanager.Proposed // the latest proposed cluster.conf update; owned by the event loop
-	changes  series             // keeps the background writes in order; owned by the event loop
-	mu       sync.Mutex         // guards the files
+	o         *Options
+	proposed  rgmanager.Proposed // the latest proposed cluster.conf update; owned by the event loop
+	submitted submission         // the latest one of this node; owned by the event loop
+	changes   series             // keeps the background writes in order; owned by the event loop
+	mu        sync.Mutex         // guards the files
 }
+
+// submission is a text that this node has proposed, and the value for wire.ConfigEntry.File.
+type submission struct{ text, file string }
 
 // keptConfigs is the number of configurations in the history.
 const keptConfigs = 50
@@ -63,6 +67,9 @@ func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 		if n := h.conf().NodeByID(p.From); n != nil {
 			entry.Node = n.Name
 		}
+		if p.From == h.self && h.submitted.text == text {
+			entry.File = h.submitted.file
+		}
 	}
 	h.changes.run(files, func() {
 		if err := h.addConfig(text, entry); err != nil {
@@ -72,18 +79,28 @@ func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 }
 
 // keepEdit saves an administrator's unactivated edit of cluster.conf before the file is overwritten with
-// the given text.
+// the given text. The next edit by ccs on this node reports it.
 func (s *stateFiles) keepEdit(text []byte) {
-	edit := conf.LostEdit(s.o.Config, text)
-	if edit == nil {
+	edit, lost := conf.LostEdit(s.o.Config, s.active, text)
+	s.active = text
+	if len(lost) == 0 {
 		return
 	}
+	var description string
+	for _, change := range lost {
+		description += "  " + change.String() + "\n"
+	}
 	file := conf.ReplacedEditFile(s.o.Config)
-	if err := s.o.Disk.Replace(file, edit, 0o640); err != nil {
+	if err := errors.Join(s.o.Disk.Replace(file, edit, 0o640), s.o.Disk.Replace(conf.LostEditFile(s.o.Config), []byte(description), 0o640)); err != nil {
 		s.o.Log.Warn("cannot save an unactivated edit of cluster.conf; the update overwrites it", "err", err)
 		return
 	}
 	s.o.Log.Warn("an update from another node replaces an unactivated edit of cluster.conf; the edit was saved", "file", file)
+}
+
+// dropMarker follows the replacement of cluster.conf, which ccs has then no longer written.
+func (s *stateFiles) dropMarker() {
+	os.Remove(conf.PendingEditFile(s.o.Config)) // a marker that stays describes another text
 }
 
 // addConfig fills in the remaining fields of entry, and adds the entry and the configuration text to the

@@ -20,7 +20,8 @@ import (
 // push makes node id update the cluster to a version with that content of rm.
 func push(t *testing.T, c *daemontest.Cluster, id cluster.NodeID, version int, rm string) {
 	t.Helper()
-	a, err := c.Node(id).Update(t.Context(), "c", []byte(config(3, version, rm)))
+	st, _ := c.Node(id).Status(t.Context())
+	a, err := c.Node(id).Update(t.Context(), fmt.Sprint(st.Cluster.ConfigVersion), "c", []byte(config(3, version, rm)))
 	if err != nil || a.To != version || a.Problem != "" || len(a.Faults) > 0 {
 		t.Fatalf("update to version %d: %+v, %v", version, a, err)
 	}
@@ -36,7 +37,9 @@ func TestReplacedEditIsKept(t *testing.T) {
 	}{
 		"another edit":           {config(3, 2, `<vm name="a"/><vm name="mine"/>`), "", true},
 		"the same":               {config(3, 9, `<vm name="a"/><vm name="b"/>`), "", false},
-		"one that all nodes had": {config(3, 2, `<vm name="a"/><vm name="mine"/>`), " everywhere", false},
+		"one that all nodes had": {config(3, 2, `<vm name="a"/><vm name="mine"/>`), " everywhere", true},
+		"one that was continued": {config(3, 2, `<vm name="a"/><vm name="b" autostart="0"/>`), " everywhere", false},
+		"an edit by hand": {config(3, 2, `<vm name="a"/><vm name="mine"/>`), "-of-another-text", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
@@ -50,6 +53,9 @@ func TestReplacedEditIsKept(t *testing.T) {
 				kept, err := os.ReadFile(conf.ReplacedEditFile(file))
 				if tc.kept != (err == nil) || tc.kept && string(kept) != tc.edit {
 					t.Errorf("kept is %q, %v; want %v", kept, err, tc.kept)
+				}
+				if notice, _ := os.ReadFile(conf.LostEditFile(file)); tc.kept != (string(notice) == "  vm:mine added\n") {
+					t.Errorf("the notice for ccs is %q", notice)
 				}
 			})
 		})
@@ -167,7 +173,7 @@ func TestConfigListThatIsBroken(t *testing.T) {
 		if got, err := c.Node(1).ConfigHistory(t.Context()); err == nil {
 			t.Errorf("ConfigHistory = %+v; want an error", got)
 		}
-		if a, err := c.Node(1).Update(t.Context(), "c", []byte(config(1, 2, ""))); err != nil || a.To != 2 {
+		if a, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(1, 2, ""))); err != nil || a.To != 2 {
 			t.Fatalf("update: %+v, %v", a, err)
 		}
 		c.Pass(time.Second)
@@ -185,7 +191,7 @@ func TestConfigListThatIsBroken(t *testing.T) {
 func TestKeptConfigsAreBounded(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, c *daemontest.Cluster) {
 		for version := 2; version <= 60; version++ {
-			a, err := c.Node(1).Update(t.Context(), "c", []byte(config(1, version, "")))
+			a, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(1, version, "")))
 			if err != nil || a.To != version {
 				t.Fatalf("update to version %d: %+v, %v", version, a, err)
 			}

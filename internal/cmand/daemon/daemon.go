@@ -339,7 +339,7 @@ func New(o Options, config string) *Daemon {
 		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Links: o.Links,
 		Resized: d.healthChecks.resized, HasReplicas: o.Mirrors != nil, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Blocks: o.Blocks, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
-	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
+	d.stateFiles = stateFiles{o: &o, active: []byte(config), storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	use := newDiskTracker(o, self, d.executor.Records)
 	d.holder = holder{link: l, dir: filepath.Join(o.RunDir, "holds"), disks: o.DiskMover}

@@ -264,7 +264,7 @@ func TestOneMachineCannotBeTold(t *testing.T) {
 	}
 	bubbleWith(t, 2, 1, adjust, func(t *testing.T, c *daemontest.Cluster) {
 		c.World.Define("b", 1)
-		if a, err := c.Node(1).Update(t.Context(), "", []byte(config(2, 2, `<vm name="a"/><vm name="b"/>`))); err != nil {
+		if a, err := c.Node(1).Update(t.Context(), "", "", []byte(config(2, 2, `<vm name="a"/><vm name="b"/>`))); err != nil {
 			t.Fatal(a, err)
 		}
 		c.Pass(10 * time.Second)
@@ -326,7 +326,7 @@ func TestUpdateReachesAllOrNone(t *testing.T) {
 	bubble(t, 2, 1, func(t *testing.T, c *daemontest.Cluster) {
 		push := func(text string) wire.UpdateAnswer {
 			t.Helper()
-			a, err := c.Node(1).Update(t.Context(), "new.conf", []byte(text))
+			a, err := c.Node(1).Update(t.Context(), "", "new.conf", []byte(text))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -366,7 +366,7 @@ func TestUpdateReachesAllOrNone(t *testing.T) {
 		if err := os.MkdirAll(c.ConfigFile(2)+"-update/in the way", 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if a := push(config(2, 3, "")); a.Problem == "" || len(a.Nodes) != 1 || a.Nodes[0].Node != "node2" {
+		if a := push(config(2, 3, `<vm name="b"/>`)); a.Problem == "" || len(a.Nodes) != 1 || a.Nodes[0].Node != "node2" {
 			t.Errorf("an update that node 2 cannot store = %+v", a)
 		}
 		same(two)

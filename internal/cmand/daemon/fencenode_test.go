@@ -99,7 +99,7 @@ const fenced = `<cluster name="c" config_version="1"><fence_daemon monitor_devic
 func withAgents(t *testing.T, test func(t *testing.T, c *daemontest.Cluster, a *agents)) {
 	a := &agents{under: map[string]int{}}
 	bubbleWith(t, 3, 2, func(_ cluster.NodeID, o *daemon.Options) { o.FenceRunner = runner{a} }, func(t *testing.T, c *daemontest.Cluster) {
-		answer, err := c.Node(1).Update(t.Context(), "f", []byte(strings.Replace(fenced, `config_version="1"`, `config_version="2"`, 1)))
+		answer, err := c.Node(1).Update(t.Context(), "", "f", []byte(strings.Replace(fenced, `config_version="1"`, `config_version="2"`, 1)))
 		if err != nil || answer.Problem != "" || answer.Faults != nil {
 			t.Fatalf("%+v, %v", answer, err)
 		}

@@ -29,7 +29,7 @@ func TestSampleOfFenceDevices(t *testing.T) {
 	text := `<cluster name="c" config_version="2"><fence_daemon monitor_devices="0"/><clusternodes>` + nodes +
 		`</clusternodes><fencedevices>` + devices + `</fencedevices><rm><vm name="a"/></rm></cluster>`
 	bubbleWith(t, size, 4, func(_ cluster.NodeID, o *daemon.Options) { o.FenceRunner = runner{a} }, func(t *testing.T, c *daemontest.Cluster) {
-		if answer, err := c.Node(1).Update(t.Context(), "f", []byte(text)); err != nil || answer.Problem != "" || answer.Faults != nil {
+		if answer, err := c.Node(1).Update(t.Context(), "", "f", []byte(text)); err != nil || answer.Problem != "" || answer.Faults != nil {
 			t.Fatalf("%+v, %v", answer, err)
 		}
 		c.Pass(time.Second)

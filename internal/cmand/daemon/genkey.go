@@ -133,6 +133,12 @@ var errOnItsWay = errors.New("another key change is in progress")
 
 // Genkey makes all members store a new corosync key, and activates it if that is safe.
 func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, error) {
+	r.awaitKeyChange(ctx)
+	return r.changeKey(ctx, g, false)
+}
+
+// changeKey is Genkey. With `brief`, its maintenance mode ends even if this node fails.
+func (r *keyRotation) changeKey(ctx context.Context, g wire.Genkey, brief bool) (wire.GenkeyAnswer, error) {
 	var c *conf.Config
 	var v cluster.View
 	if !r.query(ctx, func() { c, v = r.conf(), r.core.View() }) {
@@ -178,7 +184,7 @@ func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAns
 		case <-ctx.Done():
 		}
 	}()
-	postponed, err := r.lead(ctx, v.Members)
+	postponed, err := r.lead(ctx, v.Members, brief || len(a.Away) > 0) // a lasting mode needs more members
 	switch {
 	case err != nil:
 		r.log.Error("cannot change the corosync key", "err", err)
@@ -194,7 +200,7 @@ func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAns
 
 // lead runs a key change as its initiator. If the key is stored but not activated, `postponed` gives the
 // reason.
-func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postponed string, err error) {
+func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs, brief bool) (postponed string, err error) {
 	key := make([]byte, keySize)
 	rand.Read(key) // crypto/rand.Read never fails
 	id := rand.Text()
@@ -204,7 +210,7 @@ func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postpo
 	if err := r.distribute(ctx, id, key, members); err != nil {
 		return "", err
 	}
-	return r.switchKey(ctx, keyStep{ID: id, Sum: KeySum(key)}, members)
+	return r.switchKey(ctx, keyStep{ID: id, Sum: KeySum(key)}, members, brief)
 }
 
 // distribute makes all members store a key. After an error, each member either lacks the key or will learn

@@ -99,7 +99,7 @@ func (k keyring) Sums() (kept, waits string, err error) {
 // keyed runs a test on three nodes with keys.
 func keyed(t *testing.T, test func(t *testing.T, c *daemontest.Cluster, r *keyrings)) {
 	t.Helper()
-	r := &keyrings{node: map[cluster.NodeID]*keys{1: {used: "name"}, 2: {used: "name"}, 3: {used: "name"}}}
+	r := &keyrings{node: map[cluster.NodeID]*keys{1: {used: "old", kept: "old"}, 2: {used: "old", kept: "old"}, 3: {used: "old", kept: "old"}}}
 	bubbleWith(t, 3, 2, func(id cluster.NodeID, o *daemon.Options) { o.Keyring = keyring{r, id} },
 		func(t *testing.T, c *daemontest.Cluster) {
 			r.t = t

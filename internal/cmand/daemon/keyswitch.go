@@ -39,7 +39,7 @@ type keyChange struct {
 
 // switchKey activates a key that all members have stored. If activation is not safe, the key stays stored,
 // and `postponed` gives the reason. After an error, any maintenance mode that it has entered stays on.
-func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.NodeIDs) (postponed string, err error) {
+func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.NodeIDs, brief bool) (postponed string, err error) {
 	st, err := r.status(ctx)
 	if err != nil {
 		return err.Error(), nil
@@ -52,7 +52,7 @@ func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.
 	}
 	suspend := len(members) > 1 && st.Manager.Maintenance != cluster.InMaintenance
 	if suspend {
-		if err := r.setMaintenance(ctx, cluster.MaintenanceOn); err != nil {
+		if err := r.setMaintenance(ctx, cluster.MaintenanceOn, brief); err != nil {
 			if now, _ := r.status(ctx); now.Manager.Maintenance == cluster.InMaintenance {
 				return "", fmt.Errorf("the new key is stored but not active: %w", err)
 			}
@@ -61,8 +61,12 @@ func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.
 	}
 	if postponed = r.outsider(ctx, members); postponed == "" {
 		if err := r.reloadMembers(ctx, s, members); err != nil {
-			return "", fmt.Errorf("not all members have confirmed the new key: %w; leave maintenance mode on until clustat shows all nodes; "+
-				"on a node that stays offline, run: cp %s%s /run/cluster/authkey; corosync-cfgtool -R", err, r.keyring.File(), conf.PendingKeySuffix)
+			advice := "leave maintenance mode on until clustat shows all nodes"
+			if brief {
+				advice = "maintenance mode ends within three minutes, and a node that is then offline is fenced"
+			}
+			return "", fmt.Errorf("not all members have confirmed the new key: %w; %s; "+
+				"on a node that stays offline, run: cp %s%s /run/cluster/authkey; corosync-cfgtool -R", err, advice, r.keyring.File(), conf.PendingKeySuffix)
 		}
 	}
 	if !suspend {
@@ -72,7 +76,7 @@ func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.
 		err = fmt.Errorf("%s is unreachable and would be fenced", r.nameOf(ctx, st.Fencing[0].Node))
 	}
 	if err == nil {
-		err = r.setMaintenance(ctx, cluster.MaintenanceOff)
+		err = r.setMaintenance(ctx, cluster.MaintenanceOff, brief)
 	}
 	if err != nil {
 		return postponed, fmt.Errorf("the new key is distributed, but maintenance mode is still on: %w; check clustat, then run clusvcadm --maintenance off", err)
@@ -96,9 +100,9 @@ func (r *keyRotation) outsider(ctx context.Context, members cluster.NodeIDs) str
 
 // setMaintenance turns maintenance mode on or off. It retries after a temporary refusal, for example while a
 // service is starting.
-func (r *keyRotation) setMaintenance(ctx context.Context, verb cluster.Verb) error {
+func (r *keyRotation) setMaintenance(ctx context.Context, verb cluster.Verb, brief bool) error {
 	for deadline := time.Now().Add(keyRound); ; {
-		a, err := r.act(ctx, wire.Action{Verb: verb})
+		a, err := r.act(ctx, wire.Action{Verb: verb, Brief: brief})
 		if err != nil || a.Result == cluster.Success {
 			return err
 		}

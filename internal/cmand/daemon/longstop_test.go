@@ -123,7 +123,7 @@ func TestLongStop(t *testing.T) {
 func addsVM(t *testing.T, c *daemontest.Cluster) {
 	c.World.Define("c", 1)
 	text := strings.NewReplacer(`config_version="1"`, `config_version="2"`, "</rm>", `<vm name="c"/></rm>`).Replace(updatingConfig(">"))
-	a, err := c.Node(2).Update(t.Context(), "cluster.conf", []byte(text))
+	a, err := c.Node(2).Update(t.Context(), "", "cluster.conf", []byte(text))
 	c.Pass(time.Minute)
 	if on, _ := c.World.Running("c"); len(on) != 1 {
 		t.Errorf("after the update (%+v, %v), the added VM runs on %v; want one node", a, err, on)

@@ -39,7 +39,7 @@ func TestMembersObject(t *testing.T) {
 	bubbleWith(t, 3, 2, adjust, func(t *testing.T, c *daemontest.Cluster) {
 		for _, answer = range []string{"hung", "silent", "cannot resolve node address \"x\""} {
 			began := time.Now()
-			a, err := c.Node(1).Update(t.Context(), "c", []byte(config(3, 2, "")))
+			a, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(3, 2, "")))
 			want := answer + "; and more"
 			if answer == "silent" || answer == "hung" {
 				want = unchecked
@@ -79,7 +79,7 @@ func TestMembersObject(t *testing.T) {
 func TestUpdateThatTheRingCannotFollow(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
 		text := strings.Replace(config(3, 2, ""), "<clusternodes>", "<totem secauth=\"no\"/>\n<clusternodes>", 1)
-		a, err := c.Node(2).Update(t.Context(), "c", []byte(text))
+		a, err := c.Node(2).Update(t.Context(), "", "c", []byte(text))
 		if err != nil || len(a.Faults) != 1 || !strings.HasPrefix(a.Faults[0], "c:1:") || !strings.Contains(a.Faults[0], "<totem secauth>: using off instead of on takes effect only when all nodes have been stopped") {
 			t.Errorf("update = %+v, %v", a, err)
 		}
@@ -100,7 +100,7 @@ func TestSlownessIsNoFaultOfTheFile(t *testing.T) {
 	}
 	bubbleWith(t, 3, 2, adjust, func(t *testing.T, c *daemontest.Cluster) {
 		text, busy := []byte(config(3, 2, "")), &wire.Refusal{Code: wire.Busy}
-		if a, err := c.Node(1).Update(t.Context(), "c", text); err != nil || a.Faults != nil || a.From != 1 || a.To != 2 || !strings.Contains(a.Problem, unchecked) {
+		if a, err := c.Node(1).Update(t.Context(), "", "c", text); err != nil || a.Faults != nil || a.From != 1 || a.To != 2 || !strings.Contains(a.Problem, unchecked) {
 			t.Errorf("Update = %+v, %v; want a problem of the node", a, err)
 		}
 		if a, err := c.Node(1).Check(t.Context(), text); !errors.Is(err, busy) || a.Findings != nil {

@@ -29,30 +29,20 @@ func (a *auditor) watchConfigFile(ctx context.Context) {
 	}
 }
 
-// configWatch compares cluster.conf with the configurations that have been active on this node.
+// configWatch compares cluster.conf with the active configuration.
 type configWatch struct {
 	file, stateDir string
 	text           []byte // the last one that was parsed
 	parsed         *conf.Config
 }
 
-// older returns the report for a file that would win at the next boot, or has won at the last one.
+// older returns the report for a file that cmand and ccs ignore, because it is outdated.
 func (w *configWatch) older(active *conf.Config) cluster.OlderConfig {
-	report := func(version, newer int, booted bool) cluster.OlderConfig {
-		return cluster.OlderConfig{File: w.file, Version: version, Newer: newer, Copy: configFile(w.stateDir, fileOf(newer)), Booted: booted}
-	}
 	version := w.versionIn(w.file, active.Name)
-	if 0 < version && version < active.Version && !conf.IsPendingEdit(w.file, w.text) {
-		return report(version, active.Version, false)
+	if version == 0 || version >= active.Version || conf.ReadMarker(w.file).Pending(w.text) {
+		return cluster.OlderConfig{}
 	}
-	entries, _ := configEntries(w.stateDir) // the next update logs a damaged history
-	if n := len(entries); n > 1 && entries[n-1].Version == active.Version {
-		previous := entries[n-2].Version
-		if previous > active.Version && w.versionIn(configFile(w.stateDir, fileOf(previous)), active.Name) != 0 {
-			return report(active.Version, previous, true)
-		}
-	}
-	return cluster.OlderConfig{}
+	return cluster.OlderConfig{File: w.file, Version: version, Newer: active.Version, Copy: configFile(w.stateDir, fileOf(active.Version))}
 }
 
 // versionIn returns the config_version in a file, or 0 if that does not configure the named cluster.

@@ -23,14 +23,14 @@ func TestOlderConfig(t *testing.T) {
 		pending bool
 		want    string
 	}{
-		"the active file":        {[]string{text("a", 1), text("a", 2)}, text("a", 2), false, "0 0 false"},
-		"an older file":          {[]string{text("a", 1), text("a", 2)}, text("a", 1), false, "1 2 false"},
-		"an update that waits":   {[]string{text("a", 2)}, text("a", 3), false, "0 0 false"},
-		"a pending edit":         {[]string{text("a", 3)}, text("a", 2), true, "0 0 false"},
-		"a half-written file":    {[]string{text("a", 2)}, "<cluster", false, "0 0 false"},
-		"a boot on the old file": {[]string{text("a", 1), text("a", 3), text("a", 1)}, text("a", 1), false, "1 3 true"},
-		"the next update":        {[]string{text("a", 3), text("a", 1), text("a", 2)}, text("a", 2), false, "0 0 false"},
-		"a former cluster":       {[]string{text("b", 7), text("a", 1)}, text("a", 1), false, "0 0 false"},
+		"the active file":        {[]string{text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
+		"an older file":          {[]string{text("a", 1), text("a", 2)}, text("a", 1), false, "1 2"},
+		"an update that waits":   {[]string{text("a", 2)}, text("a", 3), false, "0 0"},
+		"a pending edit":         {[]string{text("a", 3)}, text("a", 2), true, "0 0"},
+		"a half-written file":    {[]string{text("a", 2)}, "<cluster", false, "0 0"},
+		"an installed old file": {[]string{text("a", 1), text("a", 3), text("a", 1)}, text("a", 1), false, "0 0"},
+		"the next update":        {[]string{text("a", 3), text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
+		"a former cluster":       {[]string{text("b", 7), text("a", 1)}, text("a", 1), false, "0 0"},
 	} {
 		dir := t.TempDir()
 		o := Options{Config: filepath.Join(dir, "cluster.conf"), StateDir: dir, Disk: atomicfile.Disk{}}
@@ -52,7 +52,7 @@ func TestOlderConfig(t *testing.T) {
 		}
 		active, _ := doc.Config()
 		found := (&configWatch{file: o.Config, stateDir: dir}).older(active)
-		if got := fmt.Sprint(found.Version, found.Newer, found.Booted); got != c.want {
+		if got := fmt.Sprint(found.Version, found.Newer); got != c.want {
 			t.Errorf("%s: got %s; want %s", name, got, c.want)
 		}
 	}

@@ -30,6 +30,7 @@ const (
 type stateFiles struct {
 	o              *Options
 	storeDiskEpoch func(context.Context, local.Persist)
+	active         []byte        // the configuration that was written or started with last; guarded by `writing`
 	writing        chan struct{} // semaphore for writing cluster.conf and then the record
 	recording      chan struct{} // semaphore for writing the record
 	claim          StoredClaim   // the quorum record; guarded by the semaphore above
@@ -109,6 +110,7 @@ func (s *stateFiles) persistOnce(a local.Persist) error {
 		if err := s.writeVital(s.o.Config, []byte(a.Config), 0o640); err != nil {
 			return fmt.Errorf("cannot save the configuration received from the cluster: %w", err)
 		}
+		s.dropMarker()
 		s.o.Log.Info("saved the configuration received from the cluster", "version", a.Version)
 	}
 	if a.Latest() == 0 {

@@ -151,7 +151,7 @@ func TestDiskHangsInAnUpdate(t *testing.T) {
 		c.Pass(time.Minute)
 		disks[1].Hang(true)
 		began := time.Now()
-		a, err := c.Node(2).Update(t.Context(), "new", []byte(config(3, 2, `<vm name="a"/>`)))
+		a, err := c.Node(2).Update(t.Context(), "", "new", []byte(config(3, 2, `<vm name="a"/>`)))
 		if err != nil || len(a.Nodes) != 1 || a.Nodes[0].Node != "node1" || !strings.Contains(a.Nodes[0].Problem, "the disk did not respond") {
 			t.Errorf("update = %+v, %v", a, err)
 		}
@@ -162,7 +162,7 @@ func TestDiskHangsInAnUpdate(t *testing.T) {
 		disks[1].Hang(false)
 		c.Pass(time.Minute)
 		calm(t, c, 2)
-		if a, err := c.Node(2).Update(t.Context(), "new", []byte(config(3, 3, `<vm name="a"/>`))); err != nil || a.Problem != "" || len(a.Nodes) > 0 {
+		if a, err := c.Node(2).Update(t.Context(), "", "new", []byte(config(3, 3, `<vm name="a"/>`))); err != nil || a.Problem != "" || len(a.Nodes) > 0 {
 			t.Errorf("update = %+v, %v", a, err)
 		}
 		if text, err := os.ReadFile(c.ConfigFile(1)); err != nil || string(text) != config(3, 3, `<vm name="a"/>`) {
@@ -257,7 +257,7 @@ func TestKeptConfigurationsFail(t *testing.T) {
 	bubbleWith(t, 1, 1, adjust, func(t *testing.T, c *daemontest.Cluster) {
 		hung = make(chan struct{})
 		for version := 2; version < 4; version++ {
-			if a, err := c.Node(1).Update(t.Context(), "c", []byte(config(1, version, ""))); err != nil || a.To != version {
+			if a, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(1, version, ""))); err != nil || a.To != version {
 				t.Errorf("update = %+v, %v", a, err)
 			}
 			c.Pass(time.Minute)
@@ -287,7 +287,7 @@ func TestUpdateBesideAnUnsavedNode(t *testing.T) {
 			c.Pass(after)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			a, err := c.Node(2).Update(ctx, "new", []byte(config(3, 2, `<vm name="a"/>`)))
+			a, err := c.Node(2).Update(ctx, "", "new", []byte(config(3, 2, `<vm name="a"/>`)))
 			if err != nil || !strings.Contains(fmt.Sprint(a), "cannot write its system disk") {
 				t.Errorf("update after %v = %+v, %v", after, a, err)
 			}

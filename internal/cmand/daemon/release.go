@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,7 +38,7 @@ type releaseBackend interface {
 	Status(ctx context.Context) (cluster.Status, error)
 	Config(ctx context.Context, version int) (wire.ConfigText, error)
 	Check(ctx context.Context, text []byte) (wire.CheckAnswer, error)
-	update(ctx context.Context, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error)
+	update(ctx context.Context, base, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error)
 }
 
 // Release removes a VM from the cluster and leaves it running. Once it has begun, it ignores the end of ctx.
@@ -87,7 +88,7 @@ func (r *releaser) release(ctx context.Context, service string) (node string, er
 			node = ""
 		}
 	}
-	answer, err := r.daemon.update(ctx, "cluster.conf", next, &rgmanager.Release{Service: service, Owner: s.Owner})
+	answer, err := r.daemon.update(ctx, strconv.Itoa(st.Cluster.ConfigVersion), "cluster.conf", next, &rgmanager.Release{Service: service, Owner: s.Owner})
 	if err != nil {
 		return "", err
 	}

@@ -81,7 +81,8 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 			return wire.Answer{Result: cluster.InvalidOperation, Problem: refusal}, nil
 		}
 	}
-	if a.Verb != cluster.Lock && a.Verb != cluster.Unlock {
+	if a.Verb != cluster.Lock && a.Verb != cluster.Unlock && !a.Brief {
+		d.awaitKeyChange(ctx)
 		d.awaitJoiners(ctx)
 	}
 	if refusal := d.checkBeforeRelocation(ctx, a); refusal != "" {
@@ -182,5 +183,5 @@ func (l *link) userAtNode(user string) string {
 // toRequest converts a clusvcadm action to the manager's event. It runs on the loop.
 func (l *link) toRequest(id, user string, a wire.Action) rgmanager.Request {
 	return rgmanager.Request{ID: id, From: l.self, At: now(), By: l.userAtNode(user), Verb: a.Verb, Service: a.Service,
-		Target: a.Target, ByDomain: a.ByDomain}
+		Target: a.Target, ByDomain: a.ByDomain, Brief: a.Brief}
 }

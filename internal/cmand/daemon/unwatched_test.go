@@ -164,7 +164,7 @@ func TestUnwatchedRecordWithoutItsHolder(t *testing.T) {
 		"absent": func(*testing.T, *daemontest.Cluster) {},
 		"removed from the cluster": func(t *testing.T, c *daemontest.Cluster) {
 			text := strings.Replace(config(3, 4, vmA), `<clusternode name="node1" nodeid="1"/>`, "", 1)
-			if a, err := c.Node(2).Update(t.Context(), "c", []byte(text)); err != nil || a.To != 4 {
+			if a, err := c.Node(2).Update(t.Context(), "", "c", []byte(text)); err != nil || a.To != 4 {
 				t.Fatalf("update = %+v, %v", a, err)
 			}
 		},

@@ -1,9 +1,11 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,12 +19,18 @@ import (
 )
 
 // Update checks a new cluster.conf and distributes it.
-func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
-	return d.update(ctx, file, text, nil)
+func (d *Daemon) Update(ctx context.Context, base, file string, text []byte) (wire.UpdateAnswer, error) {
+	return d.update(ctx, base, file, text, nil)
 }
 
 // update is Update for a file that may release a VM.
-func (d *Daemon) update(ctx context.Context, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error) {
+func (d *Daemon) update(ctx context.Context, base, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error) {
+	d.awaitKeyChange(ctx)
+	source := ""
+	if base == "" && filepath.IsAbs(file) {
+		source = file
+	}
+	base = cmp.Or(base, conf.ReadMarker(d.o.Config).Base(text))
 	text = conf.Portable(text)
 	doc, err := conf.Parse(file, text)
 	if err != nil {
@@ -39,7 +47,8 @@ func (d *Daemon) update(ctx context.Context, file string, text []byte, release *
 	faults := v.findings
 	// Report what the update would do only if the file is a newer version for the same cluster. The manager
 	// refuses any other file with the RHCS message.
-	if c.Name == v.active.Name && c.Version > v.active.Version {
+	follows := c.Name == v.active.Name && c.Version > v.active.Version
+	if follows {
 		faults = append(faults, v.effects...)
 	}
 	faults.Sort()
@@ -58,9 +67,18 @@ func (d *Daemon) update(ctx context.Context, file string, text []byte, release *
 	if len(errs) > 0 {
 		return wire.UpdateAnswer{To: c.Version, Faults: errs, Warnings: warnings}, nil
 	}
+	var undone []string
+	if follows {
+		var problem string
+		problem, undone = d.checkBase(ctx, base, source, doc, v.document)
+		if problem != "" {
+			return wire.UpdateAnswer{From: v.active.Version, To: c.Version, Problem: problem}, nil
+		}
+	}
 	by := server.Caller(ctx)
 	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		proposed := rgmanager.Proposed{ID: id, From: d.self, At: now(), By: d.userAtNode(by), Text: string(text)}
+		d.submitted = submission{string(text), source}
+		proposed := rgmanager.Proposed{ID: id, From: d.self, At: now(), By: d.userAtNode(by), Text: string(text), Base: v.active.Version}
 		if release != nil {
 			return rgmanager.ReleaseProposed{Proposed: proposed, Release: *release}
 		}
@@ -68,6 +86,8 @@ func (d *Daemon) update(ctx context.Context, file string, text []byte, release *
 	})
 	answer := wire.UpdateAnswer{From: r.From, To: r.To, Problem: r.Problem, Warnings: warnings}
 	switch {
+	case r.Result == cluster.Success || r.Result == cluster.Warning:
+		answer.Undone = undone
 	case r.Result == cluster.NoQuorum:
 		answer.Problem = wire.UpdateNeedsQuorum
 	case r.Result == cluster.InvalidOperation:

@@ -20,6 +20,7 @@ type Validator func(ctx context.Context, next, active *conf.Document, st *cluste
 type verdict struct {
 	findings, effects conf.Faults
 	active            *conf.Config
+	document          *conf.Document // of active
 }
 
 // Check validates a cluster.conf as Update would, and changes nothing.
@@ -49,7 +50,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 	}
 	config, _ := active.Config()
 	if d.o.Validate == nil {
-		return verdict{next.Check().Since(active.Check()), next.Beside(active, nil, nil), config}, nil
+		return verdict{next.Check().Since(active.Check()), next.Beside(active, nil, nil), config, active}, nil
 	}
 	st, err := d.Status(ctx)
 	if err != nil {
@@ -61,7 +62,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 		ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 		defer cancel()
 		findings, effects := d.o.Validate(ctx, next, active, &st, applying)
-		return verdict{findings, effects, config}, nil
+		return verdict{findings, effects, config, active}, nil
 	})
 	if err != nil {
 		return verdict{active: config}, errUnchecked

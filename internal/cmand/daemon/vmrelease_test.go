@@ -84,7 +84,7 @@ func TestFailedReleaseLeavesTheVMProtected(t *testing.T) {
 		},
 		"version": func(t *testing.T, c *daemontest.Cluster, h *releaseHooks) {
 			h.persist = func(cluster.NodeID) error {
-				_, err := c.Node(3).Update(t.Context(), "c", []byte(config(3, 2, vmA+`<vm name="b" autostart="0"/>`)))
+				_, err := c.Node(3).Update(t.Context(), "", "c", []byte(config(3, 2, vmA+`<vm name="b" autostart="0"/>`)))
 				return err
 			}
 		},

@@ -174,7 +174,7 @@ func TestExpectedVotesWhileTheConfigurationChanges(t *testing.T) {
 		go func() {
 			defer close(pushed)
 			for version := 2; version < 12; version++ {
-				if _, err := c.Node(1).Update(t.Context(), "c", []byte(config(3, version, ""))); err != nil {
+				if _, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(3, version, ""))); err != nil {
 					t.Error(err)
 				}
 			}

@@ -32,7 +32,7 @@ func TestGivenUpWhileTheRingIsStuck(t *testing.T) {
 			cancel()
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		if _, err := c.Node(2).Update(ctx, "x", []byte(config(3, 2, ""))); err == nil || !strings.Contains(err.Error(), "withdrawn") {
+		if _, err := c.Node(2).Update(ctx, "", "x", []byte(config(3, 2, ""))); err == nil || !strings.Contains(err.Error(), "withdrawn") {
 			t.Errorf("an update is answered %v", err)
 		}
 		cancel()

@@ -15,17 +15,20 @@ import (
 // ErrReplaced ends a cmand that has started from the old system disk of a replaced host.
 var ErrReplaced = errors.New("this host has been replaced: another host or system disk has since joined the cluster under its name")
 
+func (c *Core) checkInstallation() error {
+	if m := c.replica.Manager(); m != nil && m.Replaced(c.local, c.self.Installation) {
+		return ErrReplaced
+	}
+	return nil
+}
+
 // applyOutput turns the replica's output into effects.
 func (c *Core) applyOutput(out replica.Output) {
 	for _, w := range out.Warn {
 		c.log(LevelWarn, w)
 	}
-	if out.Fatal != nil {
-		c.finish(out.Fatal)
-		return
-	}
-	if m := c.replica.Manager(); m != nil && m.Replaced(c.local, c.self.Installation) {
-		c.finish(ErrReplaced)
+	if err := cmp.Or(out.Fatal, c.checkInstallation()); err != nil {
+		c.finish(err)
 		return
 	}
 	if out.Reset {

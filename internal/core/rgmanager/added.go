@@ -34,12 +34,20 @@ func (m *Manager) markAsked(s *service, ids ...cluster.NodeID) {
 	}
 }
 
-// markOff records that a host has just been found off, so that it runs no added VM either.
+// markOff records that a host has just been found off, so that it runs no added VM either. A VM that libvirt will start
+// there at the next boot keeps waiting.
 func (m *Manager) markOff(id cluster.NodeID) {
 	m.node(id).WasOff = m.protocol >= featureAddedVMs
 	for _, s := range m.order {
-		m.markAsked(s, id)
+		if !m.autostartsOn(s, id) {
+			m.markAsked(s, id)
+		}
 	}
+}
+
+// autostartsOn reports whether a node has last reported the VM as an unmanaged guest with libvirt's autostart.
+func (m *Manager) autostartsOn(s *service, id cluster.NodeID) bool {
+	return slices.ContainsFunc(m.node(id).Size.Unmanaged, func(g cluster.Guest) bool { return g.Autostart && "vm:"+g.Name == s.name })
 }
 
 // unaskedNodes returns the nodes for which any added VM waits.
@@ -83,6 +91,9 @@ func (m *Manager) whyUnasked(s *service) string {
 		return ""
 	}
 	name := m.nodeName(absent[0])
+	if m.autostartsOn(s, absent[0]) {
+		return "libvirt's autostart starts the VM on " + name + " at its next boot; start that node, or run fence_ack_manual " + name + " if it does not return"
+	}
 	return "the VM may be running on " + name + ", which has been offline since it was added; start cmand there; " + cluster.AckAdvice(name)
 }
 

@@ -87,6 +87,8 @@ type (
 		Target cluster.NodeID
 		// ByDomain lets the failover domain choose the node (clusvcadm -e -F).
 		ByDomain bool
+		// Brief is set for a maintenance mode that cmand needs for itself. It ends even if nobody turns it off.
+		Brief bool `json:",omitempty" since:"19"`
 	}
 
 	// Done reports the result of the operation Op.
@@ -237,6 +239,8 @@ type (
 		At   Time
 		By   string // as in Request
 		Text string
+		// Base is the version with which the sender has compared the text, or 0.
+		Base int `json:",omitempty" since:"19"`
 	}
 
 	// Acknowledged is an administrator's confirmation that a node is powered off (fence_ack_manual).

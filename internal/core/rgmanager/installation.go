@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -12,10 +13,12 @@ import (
 //
 //	Only the latest installation of a node, or a new one, becomes a member.
 
-// Replaced reports whether another installation of a node has been a member after this one.
+// Replaced reports whether another installation of a node has been a member after this one. A system disk extends its ID
+// in other hardware.
 func (m *Manager) Replaced(id cluster.NodeID, installation string) bool {
 	all := m.Installations[id]
-	return len(all) > 1 && slices.Contains(all[:len(all)-1], installation)
+	continues := func(earlier string) bool { return strings.HasPrefix(installation, earlier) }
+	return slices.ContainsFunc(all, continues) && !continues(all[len(all)-1])
 }
 
 // noteInstallations adds the new installations among the members of a view to the Intent.

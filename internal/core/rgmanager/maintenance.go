@@ -29,6 +29,8 @@ type Maintenance struct {
 	On bool `json:",omitempty"`
 	// Disarmed are the nodes that may keep services running without quorum.
 	Disarmed cluster.NodeIDs `json:",omitempty"`
+	// Brief is that of the Request that has turned the mode on.
+	Brief bool `json:",omitempty" since:"19"`
 }
 
 // Active reports whether the mode is on, or is being turned on or off.
@@ -44,6 +46,9 @@ type maintenanceSwitch struct {
 
 // switchTimeout is how long members have to confirm a change of the mode.
 const switchTimeout = time.Minute
+
+// briefTime is the longest time of a brief mode. It outlasts all attempts of a key change.
+const briefTime = 3 * time.Minute
 
 // WatchdogMode says whether a node stops its services when it is isolated.
 type WatchdogMode string
@@ -111,6 +116,8 @@ func (m *Manager) switchMaintenance(r Request) {
 	}
 	m.Switch = &maintenanceSwitch{Request: r}
 	m.startTimer(switchTimeout, switchTimer, 0)
+	m.Maintenance.Brief = r.Brief && r.Verb == cluster.MaintenanceOn && m.protocol >= featureBriefMaintenance
+	m.stopTimer(briefTimer, 0)
 	if r.Verb == cluster.MaintenanceOff {
 		m.leaveMaintenance()
 		return
@@ -138,13 +145,15 @@ func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
 		return cluster.NoQuorum, ""
 	case m.Switch != nil:
 		return cluster.TryAgain, "another request is changing maintenance mode"
+	case r.Brief && m.Maintenance.On && !m.Maintenance.Brief && m.protocol >= featureBriefMaintenance:
+		return cluster.InvalidOperation, "an administrator has turned maintenance mode on"
 	case r.Verb == cluster.MaintenanceOff:
 	case len(missing) > 0:
 		return cluster.FencePending, m.names(missing) + " must rejoin or be fenced first"
 	case m.conf.CouldFormQuorum(offline):
 		return cluster.TryAgain, m.names(offline) + " could gain quorum without learning of maintenance mode and must join first"
-	case !m.Maintenance.On && m.outvotedByRestore(offline):
-		return cluster.TryAgain, m.names(offline) + " and one restored node could gain quorum without knowing of maintenance mode; start it first"
+	case !m.Maintenance.On && !r.Brief && m.outvotedByRestore(offline):
+		return cluster.TryAgain, m.names(offline) + " and one restored node could gain quorum without knowing of maintenance mode; start the missing nodes first"
 	case len(unready) > 0:
 		return cluster.TryAgain, m.names(unready) + " must finish joining or leaving first"
 	case m.Rolling.active() != nil:
@@ -234,6 +243,9 @@ func (m *Manager) advanceMaintenance() {
 			m.markArmed(id)
 		}
 	}
+	if m.Maintenance.Brief && m.Quorate && !m.timerRuns(briefTimer, 0) {
+		m.startTimer(briefTime, briefTimer, 0)
+	}
 	switch sw := m.Switch; {
 	case sw == nil || len(sw.Unconfirmed) > 0 || len(m.unstored()) > 0 || m.awaitsDisarmedStamp():
 	case sw.Probing:
@@ -244,6 +256,22 @@ func (m *Manager) advanceMaintenance() {
 		m.Maintenance.On = true
 		m.intentChanged()
 	}
+}
+
+// briefModeOver ends a brief mode whose node has failed to do that.
+func (m *Manager) briefModeOver() {
+	if m.Maintenance.Brief && m.Quorate && m.Switch == nil {
+		m.note(0, "warning", "ending the maintenance mode of a key change that has not completed")
+		m.Maintenance.Brief = false
+		m.leaveMaintenance()
+	}
+}
+
+// CanReplaceKey reports whether an automatic key change would disturb nothing.
+func (m *Manager) CanReplaceKey() bool {
+	result, _ := m.switchRefusal(Request{Verb: cluster.MaintenanceOn})
+	allReady := !m.anyNode(func(n *node) bool { return n.State != ready })
+	return m.protocol >= featureBriefMaintenance && result == cluster.Success && allReady && !m.inMaintenance()
 }
 
 func (m *Manager) awaitedFencing() string {

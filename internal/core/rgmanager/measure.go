@@ -66,6 +66,9 @@ func (m *Manager) changesDemand(name string, reported demand) bool {
 // News returns the part of a node's measurement that would change the state.
 func (m *Manager) News(id cluster.NodeID, r Measurement) Measurement {
 	news := Measurement{Sizes: map[string]cluster.Size{}}
+	if r.Host != nil && m.protocol < featureAddedVMs {
+		r.Host = new(r.Host.withoutAutostart())
+	}
 	if known := m.node(id).Size; r.Host != nil && (known.Size != r.Host.Size || !slices.Equal(known.Unmanaged, r.Host.Unmanaged)) {
 		news.Host = r.Host
 	}

@@ -65,6 +65,7 @@ const (
 	connectTimer     purpose = "connect"  // connectTime
 	manualFenceTimer purpose = "byhand"   // like ringTimer, but after fence_node; owned by node.ManualFence
 	switchTimer      purpose = "switch"   // deadline to confirm a maintenance mode change; owned by state.Switch
+	briefTimer       purpose = "brief"    // briefTime
 	settleTimer      purpose = "settle"   // pause between queries after a failed migration; owned by the job
 	failbackTimer    purpose = "failback" // failback_delay
 	evictTimer       purpose = "evict"    // deadline to leave the membership after a fault_fencing eviction
@@ -162,6 +163,8 @@ func (m *Manager) elapsed(ev Elapsed) {
 	switch w.Purpose {
 	case switchTimer:
 		m.switchTimedOut()
+	case briefTimer:
+		m.briefModeOver()
 	case rollingTimer:
 		m.stepTimedOut()
 	case drainTimer:

@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -83,6 +84,7 @@ func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause erro
 			defer mu.Unlock()
 			switch {
 			case err == nil:
+				g.Autostart = before.Autostart
 				guests, cause = append(guests, g), nil
 			case !isNoDomain(err):
 				before.Running = true
@@ -99,16 +101,20 @@ func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause erro
 const sizeQuery = "/sizes"
 
 func listGuests(_ context.Context, l *link) (guests []cluster.Guest, err error) {
-	domains, err := l.ListAllDomains(0)
-	for i := range domains {
-		if err == nil {
-			var g cluster.Guest
-			if g, err = readGuest(&domains[i]); err == nil {
-				guests = append(guests, g)
+	for _, autostart := range []libvirt.ConnectListAllDomainsFlags{libvirt.CONNECT_LIST_DOMAINS_NO_AUTOSTART, libvirt.CONNECT_LIST_DOMAINS_AUTOSTART} {
+		domains, unlisted := l.ListAllDomains(autostart)
+		err = cmp.Or(err, unlisted)
+		for i := range domains {
+			if err == nil {
+				var g cluster.Guest
+				if g, err = readGuest(&domains[i]); err == nil {
+					g.Autostart = autostart == libvirt.CONNECT_LIST_DOMAINS_AUTOSTART
+					guests = append(guests, g)
+				}
+				err = ignore(err, libvirt.ERR_NO_DOMAIN)
 			}
-			err = ignore(err, libvirt.ERR_NO_DOMAIN)
+			domains[i].Free()
 		}
-		domains[i].Free()
 	}
 	return guests, err
 }

@@ -165,10 +165,7 @@ func (l *lister) redundancy() {
 			l.addNode(BootConflict, m.Name, units.Describe(m.Name)).Command = units.Remedy(m.Name)
 		}
 		if o := m.OlderConfig; o.Newer != 0 {
-			a := l.addNode(ConfigOlder, m.Name, o.Describe(m.Name))
-			if a.Command = o.Remedy(m.Name); o.Booted {
-				a.Action = "Activate that version again. To keep the older one, run ccs --incversion --sync --activate. Any update ends this warning, and can overwrite the copy."
-			}
+			l.addNode(ConfigOlder, m.Name, o.Describe(m.Name)).Command = o.Remedy(m.Name)
 		}
 		if s := m.Storage; s != nil && s.State == cluster.StorageUnavailable {
 			l.addNode(NoSharedStorage, m.Name, "shared storage is configured but cannot start on "+m.Name+": "+s.Reason)

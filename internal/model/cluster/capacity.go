@@ -44,6 +44,8 @@ func (s Size) Max(o Size) Size {
 type Guest struct {
 	Name    string `json:"name"`
 	Running bool   `json:"running"`
+	// Autostart is set if libvirt starts the guest when the host boots.
+	Autostart bool `json:"autostart,omitempty" since:"19"`
 	Size
 }
 

@@ -29,7 +29,7 @@ func (c *Config) Exposure(found, waits bool) string {
 	case waits:
 		return "the new corosync key is not active until all nodes have been stopped, and the current key is derived from the cluster name: " + exposed + "; run ccs_tool genkey to change the key online"
 	}
-	return "the corosync key is derived from the cluster name: " + exposed + "; run ccs_tool genkey to create a random key"
+	return "the corosync key is derived from the cluster name: " + exposed + "; cmand replaces it with a random key when all nodes are members"
 }
 
 // Exposed returns a warning for each administrator-maintained file whose permissions are too open. It checks

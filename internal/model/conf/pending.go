@@ -8,42 +8,68 @@ import (
 	"strings"
 )
 
-// edited is the suffix of the marker file for a pending edit, which is a text that ccs has written to
-// cluster.conf but not yet pushed. The marker holds the hexadecimal SHA-256 of the text, and the word
-// "everywhere" if ccs has written the text to all nodes.
-const edited = "-edited"
+// Sum identifies the text of a configuration: it is the hexadecimal SHA-256.
+func Sum(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
 
-// PendingEditFile returns the path of the pending-edit marker for the cluster.conf at path.
-func PendingEditFile(path string) string { return path + edited }
+// PendingEditFile returns the path of the Marker for the cluster.conf at path.
+func PendingEditFile(path string) string { return path + "-edited" }
 
-// ReplacedEditFile returns the path at which a pending edit is saved when another configuration overwrites
-// the cluster.conf at path.
+// ReplacedEditFile returns the path at which an edit is saved when another configuration overwrites the cluster.conf
+// at path.
 func ReplacedEditFile(path string) string { return path + "-replaced" }
 
-// IsPendingEdit reports whether text, the content of the cluster.conf at path, is an edit that has not
-// been activated.
-func IsPendingEdit(path string, text []byte) bool {
-	return slices.Contains(pendingEdit(path), fmt.Sprintf("%x", sha256.Sum256(text)))
-}
+// LostEditFile returns the path of the file that describes such an edit, until ccs has reported it.
+func LostEditFile(path string) string { return path + "-lost" }
 
-// pendingEdit returns the space-separated fields of the PendingEditFile.
-func pendingEdit(path string) []string {
-	words, _ := os.ReadFile(PendingEditFile(path)) // a missing marker means no pending edit
+// Marker holds the words with which ccs describes the cluster.conf that it has written last:
+//
+//	SUM [everywhere] base=SUM   a pending edit, which is not activated yet; ccs may have written it to all nodes
+//	installed=SUM               the configuration for the next start, even if a newer one has been active
+type Marker []string
+
+// ReadMarker returns the marker of the cluster.conf at path.
+func ReadMarker(path string) Marker {
+	words, _ := os.ReadFile(PendingEditFile(path)) // a missing marker describes nothing
 	return strings.Fields(string(words))
 }
 
-// LostEdit returns the pending edit that would be lost by overwriting the cluster.conf at path with `next`.
-// It returns nil if there is no pending edit, if ccs has written the edit to all nodes, or if `next` is
-// equivalent to the edit.
-func LostEdit(path string, next []byte) []byte {
+// Pending reports whether a text is a pending edit.
+func (m Marker) Pending(text []byte) bool { return slices.Contains(m, Sum(text)) }
+
+// Installed reports whether a text is meant for the next start.
+func (m Marker) Installed(text []byte) bool { return slices.Contains(m, "installed="+Sum(text)) }
+
+// Base returns the Sum of the configuration from which a text was derived, as far as that is known.
+func (m Marker) Base(text []byte) string {
+	for _, word := range m {
+		if base, found := strings.CutPrefix(word, "base="); found && m.Pending(text) {
+			return base
+		}
+	}
+	return Sum(Portable(text))
+}
+
+// LostEdit returns the cluster.conf at path, and those of its changes since `active` that `next` would drop. An older
+// file is no edit.
+func LostEdit(path string, active, next []byte) (text []byte, lost []Change) {
 	text, err := ReadFile(path)
-	if err != nil || !IsPendingEdit(path, text) || slices.Contains(pendingEdit(path), "everywhere") {
-		return nil
+	if err != nil || string(Portable(text)) == string(active) {
+		return nil, nil
 	}
-	before, err := Parse(path, text)
-	after, nerr := Parse(path, next)
-	if err == nil && nerr == nil && len(Diff(before, after)) == 0 {
-		return nil
+	edit, err1 := Parse(path, text)
+	base, err2 := Parse(path, active)
+	after, err3 := Parse(path, next)
+	if err1 != nil || err2 != nil || err3 != nil {
+		return text, []Change{{Subject: "cluster.conf", Text: "an edit that is not well-formed"}}
 	}
-	return text
+	marker := ReadMarker(path)
+	if edit.IsOlderThan(base) && !marker.Pending(text) {
+		return nil, nil
+	}
+	lost = Missing(base, edit, after)
+	if marker.Pending(text) && slices.Contains(marker, "everywhere") { // its author may have continued it on another node
+		continued := Diff(base, after)
+		lost = slices.DeleteFunc(lost, func(c Change) bool { return slices.Contains(continued, c) })
+	}
+	return text, lost
 }

@@ -38,13 +38,13 @@ func (s *story) keys(t *testing.T, hosts ...*Host) string {
 
 var incarnation = regexp.MustCompile(`Cluster Generation: (\d+)`)
 
-// TestGenkey changes the key under a running guest, and admits a host that missed the change
-// once it has the file. It also activates a key that was only stored, as by release 0.3. Three nodes could not
-// enter maintenance mode without that host.
+// TestGenkey sees cmand replace a derived key, changes the key under a running guest, and admits a host that missed the change
+// once it has the file. It also activates a key that was only stored, as by release 0.3.
 func TestGenkey(t *testing.T) {
-	s := &story{Lab: start(t, 4, programs(t)...), watches: map[string]*Watch{}}
+	s := &story{Lab: start(t, 3, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
-	host4, began := s.Host("host4"), time.Now()
+	s.DerivedKey = true
+	host3, began := s.Host("host3"), time.Now()
 	boot := func() {
 		t.Helper()
 		for _, h := range s.Hosts {
@@ -60,7 +60,7 @@ func TestGenkey(t *testing.T) {
 	}
 	boot()
 	s.version = 1
-	const all, votes = "host1 host2 host3 host4", "votes 4 of 4, quorum 3, Quorate"
+	const all, votes = "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate"
 	awaitNodes(t, s.Hosts, all, votes)
 	stop := func(hosts ...*Host) {
 		t.Helper()
@@ -100,7 +100,15 @@ func TestGenkey(t *testing.T) {
 	enable(t, s.host1, "vm1")
 	eventually(t, 60*time.Second, "vm1 counts", counts(t, s.host1, "vm1"))
 	watch := s.Watch("vm1")
-	key := ""
+	eventually(t, 60*time.Second, "cmand replaces the derived key", func() string {
+		for _, h := range s.Hosts {
+			if try(t, h, "test", "-e", authkey).Exit != 0 || strings.Contains(run(t, h, "clustat"), "aintenance") {
+				return "not on " + h.Name
+			}
+		}
+		return ""
+	})
+	key := s.keys(t, s.Hosts...)
 	change := func(hosts []*Host, args ...string) {
 		t.Helper()
 		ring := incarnation.FindString(run(t, s.host1, "cman_tool", "status"))
@@ -114,36 +122,44 @@ func TestGenkey(t *testing.T) {
 			t.Error("the key is unchanged")
 		}
 	}
-	for range 5 {
+	for range 4 {
 		change(s.Hosts)
 	}
 	check("")
 	s.push(t, s.Hosts, "ccs_tool", "update", confFile)
 
 	// A host that missed a change is not let in, and says why. This shows that corosync has switched.
-	stop(host4)
-	awaitNodes(t, s.Hosts[:3], "host1 host2 host3 (host4)", "votes 3 of 4, quorum 3, Quorate")
-	if out := try(t, s.host2, "ccs_tool", "genkey"); out.Exit == 0 || !strings.Contains(out.Stderr, host4.ClusterName()+" is not a member") {
-		t.Errorf("genkey without host4: %+v", out)
+	stop(host3)
+	awaitNodes(t, s.Hosts[:2], "host1 host2 (host3)", "votes 2 of 3, quorum 2, Quorate")
+	if out := try(t, s.host2, "ccs_tool", "genkey"); out.Exit == 0 || !strings.Contains(out.Stderr, host3.ClusterName()+" is not a member") {
+		t.Errorf("genkey without host3: %+v", out)
 	}
-	change(s.Hosts[:3], "--force")
-	if err := host4.Start(t.Context(), "cmand"); err != nil {
+	change(s.Hosts[:2], "--force")
+	if err := host3.Start(t.Context(), "cmand"); err != nil {
 		t.Log(err) // it may say so at once
 	}
-	eventually(t, 60*time.Second, "cmand of host4 says what is wrong", func() string {
-		if text := log(host4); !strings.Contains(text, "uses a different corosync authentication key: copy "+authkey+" from there") {
+	eventually(t, 60*time.Second, "cmand of host3 says what is wrong", func() string {
+		if text := log(host3); !strings.Contains(text, "uses a different corosync authentication key: copy "+authkey+" from there") {
 			return text
 		}
 		return ""
 	})
-	if err := host4.WriteFile(authkey, key, 0o644); err != nil { // as by an scp that keeps no mode
+	must(t, host3.Remove(authkey))
+	eventually(t, 60*time.Second, "cmand of host3 names the command for a host without a key", func() string {
+		host3.Ensure(t.Context(), "cmand") // it fails
+		if text := log(host3); !strings.Contains(text, "this host has no key file; run ccs_sync on a member") {
+			return text
+		}
+		return ""
+	})
+	if err := host3.WriteFile(authkey, key, 0o644); err != nil { // as by an scp that keeps no mode
 		t.Fatal(err)
 	}
-	eventually(t, 60*time.Second, "host4 is back", func() string {
-		if err := host4.Ensure(t.Context(), "cmand"); err != nil {
+	eventually(t, 60*time.Second, "host3 is back", func() string {
+		if err := host3.Ensure(t.Context(), "cmand"); err != nil {
 			return err.Error()
 		}
-		if st := clustat(t, host4); st == nil || st.Quorum.Quorate != 1 {
+		if st := clustat(t, host3); st == nil || st.Quorum.Quorate != 1 {
 			return "no quorum"
 		}
 		return ""
@@ -159,11 +175,11 @@ func TestGenkey(t *testing.T) {
 	for _, h := range s.Hosts {
 		must(t, h.WriteFile(authkey+"-new", key, 0o400))
 	}
-	stop(host4)
-	must(t, host4.Start(t.Context(), "cmand"))
+	stop(host3)
+	must(t, host3.Start(t.Context(), "cmand"))
 	awaitNodes(t, s.Hosts, all, votes)
-	if !strings.Contains(log(host4), "using the old corosync key") {
-		t.Errorf("host4's log does not say that it goes on with the old key:\n%s", log(host4))
+	if !strings.Contains(log(host3), "using the old corosync key") {
+		t.Errorf("host3's log does not say that it goes on with the old key:\n%s", log(host3))
 	}
 
 	// All are stopped.

@@ -3,6 +3,7 @@ package lab
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -271,6 +272,11 @@ func environment() []string {
 // Start starts one of the host's daemons (sshd, libvirtd, cmand) as the boot
 // script does.
 func (h *Host) Start(ctx context.Context, daemon string) error {
+	if daemon == "cmand" && !h.lab.DerivedKey {
+		if out, err := h.Run(ctx, "sh", "-c", giveKey); err != nil || out.Err() != nil {
+			return fmt.Errorf("%s: cannot write the corosync key: %v", h.Name, cmp.Or(err, out.Err()))
+		}
+	}
 	out, err := h.Run(ctx, "/etc/rc.boot", daemon)
 	if err == nil {
 		err = out.Err()
@@ -280,6 +286,9 @@ func (h *Host) Start(ctx context.Context, daemon string) error {
 	}
 	return nil
 }
+
+// giveKey does what ccs_sync does for a new cluster.
+const giveKey = `k=/etc/cluster/authkey; [ -e $k ] || [ ! -w /etc/cluster ] || { umask 377; yes 'lab key' | head -c 256 >$k; }`
 
 // Ensure starts the daemon unless it is running. It first waits for a boot in progress.
 func (h *Host) Ensure(ctx context.Context, daemon string) error {

@@ -32,6 +32,8 @@ import (
 type Lab struct {
 	Hosts []*Host // host1 first
 	Logs  string  // directory on the test machine; <host>/ is the host's /var/log
+	// DerivedKey keeps Host.Start from giving a host a corosync key. cmand then changes the key some seconds after the start.
+	DerivedKey bool
 
 	clock   slowClock      // of QEMU hosts
 	power   net.Listener   // serves the chassis programs of the BMCs

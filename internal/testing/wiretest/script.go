@@ -64,7 +64,7 @@ func (f *fake) History(_ context.Context, service string) ([]cluster.Entry, erro
 	return found, nil
 }
 
-func (f *fake) Update(_ context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
+func (f *fake) Update(_ context.Context, _, file string, text []byte) (wire.UpdateAnswer, error) {
 	fmt.Printf("update %s: %d bytes\n", file, len(text))
 	return f.New, nil
 }

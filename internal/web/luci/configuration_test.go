@@ -41,7 +41,7 @@ func (f *fake) Config(_ context.Context, version int) (wire.ConfigText, error) {
 	return wire.ConfigText{Version: 7, Text: []byte(running)}, nil
 }
 
-func (f *fake) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnswer, error) {
+func (f *fake) Update(_ context.Context, _, _ string, text []byte) (wire.UpdateAnswer, error) {
 	f.do("update", string(text))
 	return wire.UpdateAnswer{From: 7, To: 8, Nodes: []wire.NodeProblem{{Node: "node2", Problem: "it is away"}}}, nil
 }

@@ -162,7 +162,7 @@ func TestConsoleIsRefused(t *testing.T) {
 
 	update := func(version, rm string) {
 		text := strings.NewReplacer(`config_version="1"`, `config_version="`+version+`"`, "<rm>", rm).Replace(scene)
-		if a, err := c.Node(1).Update(t.Context(), "cluster.conf", []byte(text)); err != nil {
+		if a, err := c.Node(1).Update(t.Context(), "", "cluster.conf", []byte(text)); err != nil {
 			t.Fatal(a, err)
 		}
 	}

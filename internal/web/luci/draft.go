@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"fangnetz/internal/admin/confcheck"
 	"fangnetz/internal/api/wire"
@@ -234,7 +235,7 @@ func (q *request) push() error {
 			one.draft.failures, one.draft.failedAs = tried.Problems, r.Seen
 			return outcome{true, "refused, because the result would not work. Correct your draft, or review it again to accept that.", tried.Problems}, nil
 		}
-		answer, err := c.Update(ctx, "cluster.conf", r.text)
+		answer, err := c.UpdateFrom(ctx, strconv.Itoa(r.Base), "cluster.conf", r.text)
 		if err != nil {
 			return outcome{}, err
 		}

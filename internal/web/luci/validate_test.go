@@ -31,7 +31,7 @@ func TestReviewShowsTheFindingsOfAnUpdate(t *testing.T) {
 	c.Start(1, 2)
 	b := inFrontOf(t, c, wire.Configure).as(t, "root")
 	next := strings.NewReplacer(`version="1"`, `version="2"`, "<rm/>", `<rm><service name="s"><ip address="192.0.2.511"/><teapot name="a"/></service></rm>`).Replace(config)
-	answer, err := c.Node(1).Update(t.Context(), "cluster.conf", []byte(next))
+	answer, err := c.Node(1).Update(t.Context(), "", "cluster.conf", []byte(next))
 	if err != nil || len(answer.Faults) != 1 || len(answer.Warnings) < 3 {
 		t.Fatalf("update = %+v, %v; want the address refused, and warnings about fencing, teapot and the host", answer, err)
 	}

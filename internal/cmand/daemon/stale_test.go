@@ -1,0 +1,79 @@
+package daemon_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/testing/daemontest"
+)
+
+// Version 2 has come from /root/b.conf on node1. Version 3 lacks its change, and has one of its own.
+func TestStaleUpdate(t *testing.T) {
+	const a, mine = `<vm name="a"/>`, `<vm name="mine" autostart="0"/>`
+	device := func(text string) string {
+		return strings.Replace(text, "<rm", `<fencedevices><fencedevice name="pdu" agent="fence_apc"/></fencedevices><rm`, 1)
+	}
+	first, running, harmless := config(3, 1, a), config(3, 2, a+`<vm name="b"/>`), config(3, 2, `<vm name="a" max_restarts="3"/>`)
+	for name, tc := range map[string]struct {
+		second     string
+		from       cluster.NodeID
+		base, file string
+		refusal    string
+		undone     string
+	}{
+		"a stale version":         {harmless, 2, "1", "c", "based on version 1, but version 2 is active. It would undo the later changes:\n  vm:a: max_restarts", ""},
+		"a stale sum":             {harmless, 2, conf.Sum([]byte(first)), "c", "based on version 1", ""},
+		"on purpose":              {running, 2, "2", "c", "", ""},
+		"a restored value":        {harmless, 2, "", "c", "", "vm:a: max_restarts"},
+		"a stopped service":       {config(3, 2, a+`<vm name="b" autostart="0"/>`), 2, "", "c", "", "vm:b added"},
+		"a running service":       {running, 1, "", "/root/a.conf", "would undo:\n  vm:b added\n", ""},
+		"a fence device":          {device(config(3, 2, a)), 2, "", "c", "would undo:\n  fencedevice pdu added\n", ""},
+		"the same file":           {running, 1, "", "/root/b.conf", "", "vm:b added"},
+		"that name on other node": {running, 2, "", "/root/b.conf", "may be a copy of version 1", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+				c.World.Define("b", 1)
+				if got, err := c.Node(1).Update(t.Context(), "", "/root/b.conf", []byte(tc.second)); err != nil || got.Problem != "" || got.Faults != nil {
+					t.Fatalf("version 2: %+v, %v", got, err)
+				}
+				c.Pass(10 * time.Second)
+				got, err := c.Node(tc.from).Update(t.Context(), tc.base, tc.file, []byte(config(3, 3, a+mine)))
+				undone := strings.Join(got.Undone, "\n")
+				sameKind := (got.Problem == "") == (tc.refusal == "") && (undone == "") == (tc.undone == "")
+				if err != nil || !sameKind || !strings.Contains(got.Problem, tc.refusal) || !strings.Contains(undone, tc.undone) {
+					t.Errorf("version 3: %+v, %v; want the refusal %q, and %q undone", got, err, tc.refusal, tc.undone)
+				}
+				if active, _ := c.Node(3).Config(t.Context(), 0); (active.Version == 2) != (tc.refusal != "") {
+					t.Errorf("version %d is active", active.Version)
+				}
+			})
+		})
+	}
+}
+
+func TestOneOfTwoUpdatesOnOneBase(t *testing.T) {
+	for gap := time.Duration(0); gap < 50*time.Millisecond; gap += 5 * time.Millisecond {
+		bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+			var wg sync.WaitGroup
+			var problems [2]string
+			for i := range problems {
+				wg.Go(func() {
+					time.Sleep(time.Duration(i) * gap)
+					text := config(3, 2+i, fmt.Sprintf(`<vm name="a"/><vm name="v%d" autostart="0"/>`, i))
+					got, _ := c.Node(cluster.NodeID(1+i)).Update(t.Context(), "1", "c", []byte(text))
+					problems[i] = got.Problem
+				})
+			}
+			wg.Wait()
+			if (problems[0] == "") == (problems[1] == "") {
+				t.Errorf("%v apart: the refusals are %q; want one", gap, problems)
+			}
+		})
+	}
+}
