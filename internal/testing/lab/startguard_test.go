@@ -96,7 +96,7 @@ func (p *toolPair) guardMigrations(t *testing.T) {
 	wantFailure(t, p.host2, "virsh start web", "web prepare", "refuses this start")
 	run(t, p.host2, "touch", "/root/refuse")
 	wantFailure(t, p.host1, migrateTo("web", p.host2), "Hook script")
-	wantFailure(t, p.host2, "rm /root/refuse; virsh start --paused web", "refuses this start")
+	wantFailure(t, p.host2, "rm /root/refuse; virsh start --paused web", "the cluster refuses this", "clusvcadm --migrate")
 	wantFailure(t, p.host1, migrateTo("web", p.host2), "refuses this migration")
 	wantFailure(t, p.host2, "virsh start --paused web", "refuses this start")
 	shell(t, p.host1, "ccs --change rm status_poll_interval=1 && clusvcadm -M vm:web -m "+p.host2.ClusterName())

@@ -88,6 +88,9 @@ func setupNodes(hosts []*Host) (nodes []setup.Node) {
 
 func (p *witnessPair) configure(t *testing.T, edits ...string) {
 	t.Helper()
+	if len(p.Hosts) > 2 { // fencing by an unproven BMC would wait for the victim's deadline
+		addInBandIPMI(t, p.Hosts...)
+	}
 	vms := ""
 	for _, w := range p.guests {
 		vms += fmt.Sprintf(`<vm name=%q autostart="0"><action name="stop" timeout="2"/></vm>`, w.name)
