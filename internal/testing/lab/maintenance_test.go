@@ -77,3 +77,21 @@ func TestMaintenance(t *testing.T) {
 	}
 	r.checkNeverTwice(t, guest)
 }
+
+// TestMaintenanceNeedsAllOfThree has a node that is off. With one restored node, it would form a quorum that trusts the
+// disarmed watchdog of the third.
+func TestMaintenanceNeedsAllOfThree(t *testing.T) {
+	prereq.Long(t)
+	p := witnessPairIn(t, rack(t, 3, programs(t)...), "vm1")
+	host3 := p.Hosts[2]
+	p.form(t)
+	p.place(t, p.host1, p.guests...)
+	defer p.spared(t, p.host1, p.guests...)()
+	p.stopCluster(t, host3)
+	must(t, host3.PowerOff())
+	wantFailure(t, p.host1, "clusvcadm --maintenance on", host3.ClusterName()+" and one restored node could gain quorum")
+	p.bringUp(t, host3)
+	p.awaitWhole(t)
+	awaitScript(t, p.host1, "clusvcadm --maintenance on")
+	run(t, p.host1, "clusvcadm", "--maintenance", "off")
+}
