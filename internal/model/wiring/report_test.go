@@ -62,3 +62,37 @@ func TestOnlyARealTestProvesThePrivilege(t *testing.T) {
 		}
 	}
 }
+
+func TestSwitches(t *testing.T) {
+	doc, err := conf.Parse("c", []byte(`<cluster name="a" config_version="1"><clusternodes><clusternode name="a" nodeid="1"><fence><method name="1">
+<device name="bmc"/></method></fence></clusternode><clusternode name="b" nodeid="2"/></clusternodes>
+<fencedevices><fencedevice name="bmc" agent="fence_ipmilan" ip="192.0.2.1"/></fencedevices></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _ := doc.Config()
+	n := c.Nodes[0]
+	m := PowerMethods(c, n)[0]
+	tested := func(key, problem string) cluster.Audit {
+		return cluster.Audit{Tests: map[string]cluster.FenceTest{key: {At: 1, Problem: problem}}}
+	}
+	sampled, replaced := cluster.Audit{BMCs: map[string]cluster.Identity{m.Wiring: {MAC: "1"}}}, cluster.Audit{Successor: "new"}
+	for name, k := range map[string]struct {
+		results            Results
+		switches, miswired bool
+	}{
+		"no evidence":                       {Results{1: {}, 2: {}}, false, false},
+		"a real test":                       {Results{2: tested(m.Wiring, "")}, true, false},
+		"a failed test":                     {Results{2: tested(m.Wiring, "no")}, false, true},
+		"the BMC's identity":                {Results{1: {Host: cluster.Identity{MAC: "1"}}, 2: sampled}, true, false},
+		"a test of the former host":         {Results{1: replaced, 2: tested(m.Wiring, "")}, false, false},
+		"a failed test of the former host":  {Results{1: replaced, 2: tested(m.Wiring, "no")}, false, false},
+		"a test of its successor":           {Results{1: replaced, 2: tested(Results{1: replaced}.TestKey(n, m), "")}, true, false},
+		"the identity of the former host's": {Results{1: {Host: cluster.Identity{MAC: "2"}, Successor: "new"}, 2: sampled}, false, true},
+	} {
+		proven, defect := k.results.Judge(c, n, m)
+		if got := k.results.Switches(c, n, m); got != k.switches || proven != k.switches || (defect != "") != k.miswired {
+			t.Errorf("%s: Switches = %v, Judge = %v, %q; want %v, and a defect: %v", name, got, proven, defect, k.switches, k.miswired)
+		}
+	}
+}
