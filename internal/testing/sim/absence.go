@@ -94,17 +94,22 @@ func (h *host) standInFeeds() bool {
 	return h.standIn != nil && h.standIn.Feeds(now)
 }
 
+// canAsk reports whether SSH reaches another host.
+func (h *host) canAsk(o *host) bool {
+	return o.powered && (h.firewalled || o.firewalled || h.s.world.Reaches(h.Host, o.Host))
+}
+
 // Ask implements daemon.Inquirer.
 func (h powerSwitch) Ask(_ context.Context, _ *conf.Config, id cluster.NodeID) rgmanager.Finding {
 	o := h.s.host(id)
-	connected := h.firewalled || o.firewalled || h.s.world.Reaches(h.Host, o.Host)
+	stopped := o.hasLeft() || o.withoutCmand
 	switch p := o.proc; {
-	case !o.powered || !connected:
+	case !h.canAsk(o):
 	case o.standIn != nil:
 		return rgmanager.FindingRunning
-	case o.hasLeft() && len(o.Names()) > 0:
+	case stopped && len(o.Names()) > 0:
 		return rgmanager.FindingGuests
-	case o.hasLeft():
+	case stopped:
 		return rgmanager.FindingStopped
 	case p != nil && p.stalledUntil <= h.s.now && p.core.Manager() != nil:
 		return rgmanager.FindingOf(p.core.Manager().Status(id), h.ID)

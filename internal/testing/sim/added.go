@@ -2,8 +2,12 @@ package sim
 
 import (
 	"slices"
+	"strings"
 
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // An added VM first starts when each node has reported it absent or is off. This file tracks for which hosts it may
@@ -11,9 +15,11 @@ import (
 
 // addition is the latest time that a VM has entered or left cluster.conf.
 type addition struct {
-	at      int64
-	unasked cluster.NodeIDs // the hosts that need not have reported the VM since
-	stored  bool            // the cluster has been whole since the last of them has reported
+	at         int64
+	askedSince int64           // that time, or when a later quorum has formed
+	unasked    cluster.NodeIDs // the hosts that need not have reported the VM since
+	stored     bool            // the cluster has been whole since the last of them has reported
+	guest      *simhost.Run    // the only copy at that time; nil after a manual start of another
 }
 
 // additions is the state of those checks.
@@ -41,16 +47,21 @@ func (s *Sim) noteActiveFile(h *host, text string) {
 	for _, vm := range allVMs {
 		name := s.set.full(vm)
 		if changed := (before.Service(name) == nil) != (now.Service(name) == nil); changed && isVM(name) {
-			s.additions.byVM[name] = &addition{at: s.now, unasked: s.set.nodes}
+			s.additions.byVM[name] = &addition{at: s.now, askedSince: s.now, unasked: s.set.nodes, guest: s.soleCopy(name)}
 		}
 	}
 }
 
 // followAdditions notes the hosts that have had their time to report. It runs once a second.
 func (s *Sim) followAdditions() {
+	for _, h := range s.hosts {
+		if h.proc != nil && h.proc.hasStalledPeer(h) {
+			h.heldBackAt = s.now
+		}
+	}
 	for name, a := range s.additions.byVM {
 		for _, h := range s.hosts {
-			if s.now-a.at > reportTime && h.hasReported(name) {
+			if s.now-a.askedSince > reportTime && h.hasReported(name) {
 				a.unasked = a.unasked.Without(h.ID)
 			}
 		}
@@ -66,14 +77,17 @@ func (h *host) hasReported(name string) bool {
 	if p == nil || !p.core.InStep() || !p.hasQuorum() || s.settings(p.core.Text()).conf.Service(name) == nil {
 		return false
 	}
-	return s.now-max(p.viewAt, s.nodeFaultAt[h.ID], s.openUntil) > reportTime && !p.hasStalledPeer(h)
+	return s.now-max(p.viewAt, s.nodeFaultAt[h.ID], s.openUntil, h.heldBackAt) > reportTime
 }
 
 // reviveAdditions follows a new quorum, which need not know the reports that its members have not stored.
-func (s *Sim) reviveAdditions() {
+func (s *Sim) reviveAdditions(m *rgmanager.Manager) {
 	for _, a := range s.additions.byVM {
+		if s.lacksHistory(m) {
+			a.guest = nil
+		}
 		if !a.stored || s.anyDiskReplaced() {
-			a.at, a.unasked, a.stored = s.now, s.set.nodes, false
+			a.askedSince, a.unasked, a.stored = s.now, s.set.nodes, false
 		}
 	}
 }
@@ -85,7 +99,7 @@ func (s *Sim) awaitsAbsentHost(p *process, name string) bool {
 	return a != nil && slices.ContainsFunc(a.unasked, func(id cluster.NodeID) bool {
 		h := s.host(id)
 		member := h.proc != nil && h.proc.core.InStep() && h.proc.hasQuorum() && h.ring == p.h.ring
-		return !member && p.core.Conf().NodeByID(id) != nil && !h.evidentlyOff(a.at)
+		return !member && p.core.Conf().NodeByID(id) != nil && !h.evidentlyOff(a.askedSince)
 	})
 }
 
@@ -107,5 +121,94 @@ func (h *host) notePowerHidden() {
 	cannotAsk := func(o *host) bool { return o != h && !o.reachesDevice(h, "power") }
 	if h.powered || h.crashed || !slices.Contains(h.s.set.fencing, "power") || slices.ContainsFunc(h.s.hosts, cannotAsk) {
 		h.powerHiddenAt = h.s.now + 1000 // until the next sample
+	}
+}
+
+// soleCopy returns the guest of a VM, if exactly one host runs it.
+func (s *Sim) soleCopy(name string) *simhost.Run {
+	if on := s.runsOn(name); len(on) == 1 {
+		return s.host(on[0]).Runs[name]
+	}
+	return nil
+}
+
+// noteConcealed notes if the cluster could not tell a host that has booted from one that is still off: it has not been a
+// member since, and does not answer an inquiry.
+func (h *host) noteConcealed() {
+	if h.proc != nil && h.proc.core.InStep() && h.proc.hasQuorum() {
+		h.memberInBoot = h.Boots
+	}
+	cannotAsk := func(o *host) bool { return !o.canAsk(h) }
+	if h.memberInBoot != h.Boots && (!h.withoutCmand || slices.ContainsFunc(h.s.hosts, cannotAsk)) {
+		h.concealedAt = h.s.now + 1000 // until the next sample
+	}
+}
+
+// ranWhenAdded reports whether a host has run a guest since before its VM was added, so that the cluster must find it.
+func (h *host) ranWhenAdded(name string) bool {
+	a := h.s.additions.byVM[name]
+	return a != nil && a.guest != nil && a.guest == h.Runs[name] && h.concealedAt < a.at && !h.s.ranOlderRelease
+}
+
+// checkAdopted fails if the absence of other hosts delays the adoption of an added VM that runs on a member.
+func (s *Sim) checkAdopted() {
+	p := s.inStep()
+	for _, name := range sorted(s.additions.byVM) {
+		a, on := s.additions.byVM[name], s.runsOn(name)
+		settled := func(h *host) bool { return h.hasReported(name) || h.unguarded() && !on.Has(h.ID) }
+		unsettled := slices.ContainsFunc(s.hosts, func(h *host) bool { return !settled(h) })
+		if p == nil || a.guest == nil || a.guest != s.soleCopy(name) || unsettled || s.fencing() || s.now-a.at < brief {
+			continue
+		}
+		m := p.core.Manager()
+		st := m.Status(p.h.ID)
+		svc := shownService(&st, name)
+		idle := svc != nil && svc.Flags == 0 && m.Activity(name) == "" && !m.Maintenance.Active()
+		if idle && (svc.State == cluster.Stopped || svc.State == cluster.Uninitialized) {
+			s.fail("I10", "the added %s runs on node %d, and is shown as %s", name, on[0], svc.State)
+		}
+	}
+}
+
+// bootWithoutCmand plays `boot NODE`. The command `up` then starts cmand.
+func (h *host) bootWithoutCmand() {
+	if !h.powered && !h.gone {
+		h.powered, h.crashed, h.withoutCmand, h.aloneSince = true, false, true, 0
+		h.Boots++
+		h.s.trace(h.ID, "boots without cmand")
+	}
+}
+
+// withVM returns the next version of a cluster.conf, which has another VM.
+func withVM(text, name string) string {
+	editor, _ := conf.Edit("cluster.conf", []byte(text)) // a cmand has read it
+	rm, _ := editor.Root().First("rm")
+	element, short, _ := strings.Cut(name, ":")
+	if _, found := rm.Find(element, "name", short); !found {
+		rm.Add(element, conf.Attr{Key: "name", Value: short})
+	}
+	editor.Bump()
+	return string(editor.Bytes())
+}
+
+// addVM plays `add VM at NODE`. In a stopped cluster, it edits the file and copies it to the hosts that the node reaches.
+func (s *Sim) addVM(at *host, name string) {
+	if at.proc != nil {
+		text := withVM(at.proc.core.Text(), name)
+		s.ask(at, &request{verb: "update", text: text}, func(id string) rgmanager.Event {
+			return rgmanager.Proposed{ID: id, From: at.ID, At: s.time().UnixMilli(), By: "root", Text: text}
+		})
+		return
+	}
+	busy := func(h *host) bool { return h.proc != nil || h.disk.conf != at.disk.conf || h.disk.staged != "" }
+	if !at.powered || slices.ContainsFunc(s.hosts, busy) {
+		return
+	}
+	text := withVM(at.disk.conf, name)
+	for _, h := range s.hosts {
+		if at.canAsk(h) {
+			s.trace(h.ID, "is brought version %d while the cluster is stopped", versionOf(text))
+			h.disk.conf = text
+		}
 	}
 }

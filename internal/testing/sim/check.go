@@ -56,6 +56,9 @@ type checks struct {
 	graces      graces
 	additions   additions
 
+	installations   installations
+	ranOlderRelease bool // on any host, so that the rules of the newest protocol may have lapsed
+
 	rules
 	causes
 }
@@ -77,9 +80,10 @@ func newChecks() checks {
 		forks: map[location]bool{}, lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
 		planned: plannedStops{stopDurations: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState(),
-		additions: additions{byVM: map[string]*addition{}, seenFiles: map[string]bool{}},
-		graces:    graces{evictedAt: map[cluster.NodeID]int64{}},
-		guests:    guests{waitingSince: map[rgmanager.Op]int64{}, poweredOff: map[string]bool{}}}
+		additions:     additions{byVM: map[string]*addition{}, seenFiles: map[string]bool{}},
+		installations: installations{byNode: map[cluster.NodeID][]string{}},
+		graces:        graces{evictedAt: map[cluster.NodeID]int64{}},
+		guests:        guests{waitingSince: map[rgmanager.Op]int64{}, poweredOff: map[string]bool{}}}
 }
 
 // safetyChecks guard against a second copy, lost data and a needless power-off.
@@ -167,9 +171,11 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 					p.dissolvedAt = s.now
 				}
 				p.formed = m.Quorate
+				p.auditSoon()
 			}
 		}
 	}
+	s.checkInstallations(m)
 	s.picture(p, m)
 	if !p.core.InStep() {
 		return
@@ -204,7 +210,10 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 // quorumFormed carries the acknowledged disables and freezes into a new quorum (I11).
 func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
 	s.formedAt = s.now
-	s.reviveAdditions()
+	s.reviveAdditions(m)
+	if s.lacksHistory(m) {
+		clear(s.installations.byNode)
+	}
 	s.noteUnreadStamp(m)
 	s.noteReusedEpoch(m)
 	s.noteRestoredMajority(m, v)
@@ -258,6 +267,7 @@ func (s *Sim) checkPeriodically() {
 	s.hidden()
 	s.outlived()
 	s.rested()
+	s.checkAdopted()
 	s.checkRecovery()
 	s.checkWaits()
 	s.checkYield()

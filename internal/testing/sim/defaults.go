@@ -119,6 +119,13 @@ var (
 		{"{fence_node|acknowledge} N at O", "up N"},
 		{"reboot {all|N} at O", ""},
 		{"move-disk VM {copying|switching|storing} {nothing|nothing|down|cut|killed|abort|crash|peer-killed} {0|50|200}", ""},
+		{"moved vm:d N; wait 5000; {leave N|killed N|cut N|agent fails power N; cut N}; wait {20000|20000|400000}; add vm:d at O{||; wait 20000; bounce ALL 3000}", "up N"},
+		{"{shutdown|down} N; wait 20000; wait 20000; boot N; moved vm:d N; wait 20000; add vm:d at O", "up N"},
+		{"moved vm:d N; {stopall N|killed ALL}; wait 10000; {cut N|cut N; agent fails power N|heal}; wait 20000; add vm:d at O; up {O|ALL}", "up ALL"},
+		{"agent {lies|wrong} power N; cut N", "wait 300000; heal; agent works N"},
+		{"outage_timeout 0 at O; wait 5000; agent lies power ALL; cut N; wait 120000; agent works ALL", ""},
+		{"backup N; down N; wipe N; up N; wait 30000; wait 30000; down N; restore N", "up N"},
+		{"backup O; shutdown N; wait 30000; maintenance-on at O; wait 20000; down O; restore O; up N O", "maintenance-off at N"},
 		{"witness stalls ALL MS; break io ALL", "repair io ALL"},
 		{"witness stalls N {1|3000}; agent lies power ALL; cut N", "heal; agent works ALL"},
 		{"witness unplugged N; cut N", "heal"},
@@ -149,6 +156,7 @@ func fromPool(r *rand.Rand, seed uint64, set settings, healDelays ...int64) *Sch
 	}
 	g, at := generator{r, p.settings, pick(r, p.settings.nodes...)}, between(r, 8000, 15_000)
 	p.add(0, "brief")
+	p.addProofs()
 	if r.IntN(4) > 0 {
 		p.add(at, "migrate vm:a on "+nodeName(g.guest))
 		at += 10_000

@@ -110,6 +110,7 @@ type subject struct {
 	requestID     string
 	operation     string // start, stop or migrate; for I20, evict, reset or a fence device
 	unavoidable   bool   // the stop has no alternative
+	inMaintenance bool   // the check is about maintenance mode
 	hard          bool   // the stop is forced
 	view          *rgmanager.View
 	holder        cluster.NodeID  // of a VM record

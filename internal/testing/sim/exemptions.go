@@ -42,10 +42,10 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "undetectable-lie", from: []check{i1Start},
-		reason: "A fence device reported success for an unreachable node that kept running, and no witness showed its heartbeats.",
+		reason: "A fence device reported success for an unreachable node that kept running, and no witness showed its heartbeats. The device was proven, the cluster is a pair, or the node could not keep its deadline.",
 		ends:   "when that node loses power; a service that ran twice counts as tampered",
 		applies: func(_ *Sim, c subject) bool {
-			return c.other.undetectablyAlive() || c.host.undetectablyAlive()
+			return c.other.outlivesLie() || c.host.outlivesLie()
 		},
 		then: func(s *Sim, c subject) {
 			s.trace(c.other.ID, "runs %s for a second time: nothing could show the lie", vmOf(c.service))
@@ -63,11 +63,12 @@ var exemptions = []exemption{
 		applies: func(_ *Sim, c subject) bool { return c.run.Manual },
 	}, {
 		name: "unseen-manual-copy", from: []check{i1Start},
-		reason: "An administrator started the other copy, and the cluster has not probed that node since.",
+		reason: "An administrator started the other copy, and the cluster has not probed that node since. It excludes a guest that ran when its VM was added.",
 		ends:   "when the result of a later probe is ordered; after a split, when the service is whole again",
 		applies: func(s *Sim, c subject) bool {
 			r := c.other.Runs[c.service]
-			return r != nil && r.Manual && (s.askedFor(r).answered < r.Since || s.wasSplit(c.service))
+			unseen := func() bool { return s.askedFor(r).answered < r.Since && !c.other.ranWhenAdded(c.service) }
+			return r != nil && r.Manual && (unseen() || s.wasSplit(c.service))
 		},
 	}, {
 		name: "false-registration", from: []check{ruleRegistered, ruleNotFabricFenced},
@@ -367,7 +368,9 @@ var exemptions = []exemption{
 			}
 			// Maintenance mode waits for the stamp, unless the witness has failed.
 			awaitedStamp := s.set.hasWitness() && c.host != nil && c.host.disarmed && !c.host.unwitnessed
-			return !awaitedStamp && (until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored))
+			// Nor does it begin if one restored node could outvote the members.
+			outvoted := c.inMaintenance && s.outvotesRestore()
+			return !awaitedStamp && !outvoted && (until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored))
 		},
 	}, {
 		name: "setting-overwritten", from: []check{i11Restore},
@@ -527,17 +530,6 @@ var exemptions = []exemption{
 		applies: func(s *Sim, c subject) bool {
 			rejoined := c.host.proc != nil && c.host.proc.hasQuorum()
 			return c.operation == "watchdog" && rejoined && c.other.proc != nil && s.recent(c.other.proc.stalledUntil)
-		},
-	}, {
-		name: "added-in-absence", from: []check{i26Armed},
-		reason: "No quorum relies on a watchdog for a VM that it has added in its host's absence. I1 checks that.",
-		ends:   "when that host has the new cluster.conf",
-		applies: func(s *Sim, c subject) bool {
-			known := s.settings(c.host.disk.conf).conf
-			if p := c.host.proc; p != nil {
-				known = p.core.Conf()
-			}
-			return isVM(c.service) && known.Service(c.service) == nil
 		},
 	},
 

@@ -54,6 +54,12 @@ func (s *Sim) do(c scenario.Command) {
 		s.recount()
 	case "witness":
 		s.faultWitness(o)
+	case "proof":
+		s.prove(o)
+	case "installations":
+		s.installations.on = true
+	case "add":
+		s.addVM(o.at, o.svc)
 	case "planned":
 		s.planned.promised = true
 	case "runs":
@@ -174,6 +180,8 @@ func (o order) happen(s *Sim, h *host) {
 		h.crash()
 	case "up":
 		h.on()
+	case "boot":
+		h.bootWithoutCmand()
 	case "expected": // only as the override for stale state: the simulated corosync does not follow
 		if p := h.proc; p != nil {
 			s.disturb(forcedQuorum)
@@ -325,6 +333,9 @@ func (s *Sim) tamper(h *host, verb, name string) {
 	}
 	if verb == "moved" || h.Defined[name] {
 		s.disturbService(tampering, name)
+		if a := s.additions.byVM[name]; a != nil {
+			a.guest = nil
+		}
 		h.UseLastImage(name)
 		h.Begin(name, simhost.Run{Manual: true})
 		if p := h.proc; p != nil && h.rng.IntN(4) > 0 {

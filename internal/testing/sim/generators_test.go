@@ -27,6 +27,11 @@ var generators = []scheduleGenerator{
 		regexp.MustCompile(`the node is alive`),
 		regexp.MustCompile(`quorum has not returned within outage_timeout`),
 		regexp.MustCompile(`shows changes that no member has`),
+		regexp.MustCompile(`inquired about .: "guests"`),
+		regexp.MustCompile(`while the cluster is stopped`),
+		regexp.MustCompile(`its fence device is unproven`),
+		regexp.MustCompile(`this host has been replaced`),
+		regexp.MustCompile(`and one restored node could gain quorum`),
 	}},
 	{name: "no-bmc", schedule: NewWithoutBMCs, share: 6, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`only its watchdog can fence it`),

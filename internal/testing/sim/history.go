@@ -48,6 +48,7 @@ func (h *host) restore() {
 			before[name] = h.storedTPM(name)
 		}
 		h.disk, h.Defined, h.TPM, h.Images, h.diskReplaced = b.disk, b.defined, b.tpm, b.images, true
+		h.diskChangedAt = h.s.now
 		earlier := h.s.untraceable
 		h.s.untraceable = map[string]int{}
 		for name, tpm := range earlier {

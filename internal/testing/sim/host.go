@@ -78,6 +78,16 @@ type host struct {
 	activeFile    string // the cluster.conf that its cmand has activated last
 	shutDownAt    int64  // when it last left a quorum in order to shut down
 	powerHiddenAt int64  // see notePowerHidden
+	withoutCmand  bool   // it has booted, and cmand has not started since
+	memberInBoot  int    // the latest of its Boots in which it was in a quorum
+	concealedAt   int64  // see noteConcealed
+	heldBackAt    int64  // when its cmand last could not send its events
+
+	proof         proof
+	lieDoubted    bool   // the cluster had to doubt each success since lied was set
+	noDeadlineAt  int64  // see noteDeadline
+	diskChangedAt int64  // when its system disk was last installed or restored
+	turnedAway    string // the installation whose cmand has ended with local.ErrReplaced
 
 	witness  witnessUser
 	watchdog *watchdogProcess // nil if none runs
@@ -90,6 +100,7 @@ type host struct {
 // disk is what outlives a power cut.
 type disk struct {
 	conf, staged string
+	installation string
 	record       daemon.StoredClaim
 	intent       local.SavedIntent
 	vmRecords    map[string]map[string][]byte
@@ -139,7 +150,7 @@ func (h *host) off() {
 	h.powered, h.shutdown, h.stuckUntil, h.hangs = false, false, 0, 0
 	h.disarmed, h.watchdog, h.witness.leases = false, nil, leases{boot: h.Boots}
 	h.registered, h.unfenced, h.deceived, h.cut, h.cutBy, h.lied, h.apart = false, false, false, false, nil, nil, false
-	h.kept = time.Time{}
+	h.kept, h.withoutCmand = time.Time{}, false
 	h.PowerOff()
 	h.toolUser = toolUser{}
 	h.bootAfterReboot()
@@ -178,7 +189,7 @@ func (h *host) kill() {
 func (h *host) wipe(conf string) {
 	recorded := h.s.recordedWrites()
 	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.StoredClaim{}
-	h.disk.intent = local.SavedIntent{}
+	h.disk.intent, h.disk.installation, h.diskChangedAt = local.SavedIntent{}, "", h.s.now
 	clear(h.disk.vmRecords)
 	h.diskReplaced = true
 	h.witness.paired = ""

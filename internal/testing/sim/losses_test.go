@@ -36,14 +36,16 @@ type fate struct {
 	seconds int64
 }
 
-// guestFates plays a loss on the file of ccs --setup, and returns the fate of each node's guest.
-func guestFates(t *testing.T, nodes int, loss []strike, seed uint64) []fate {
+// guestFates plays a loss on the file of ccs --setup, and returns the fate of each node's guest. The command
+// `proof` comes first.
+func guestFates(t *testing.T, nodes int, loss []strike, proof string, seed uint64) []fate {
 	p := &Schedule{Seed: seed, settings: defaultSettings(nodes, nodes, "/witness")}
 	for i := range nodes {
 		for _, at := range []int64{20_000, 40_000, 60_000} { // the simulation withdraws some requests
 			p.add(at, fmt.Sprintf("migrate vm:%s on node%d", allVMs[i], i+1))
 		}
 	}
+	p.add(0, proof)
 	p.addStrikes(loss)
 	p.add(lossBegins+lossObserved, "brief")
 	all, arrivals := slices.Repeat([]fate{{what: "Keep running"}}, nodes), slices.Repeat([]string{"Restart"}, nodes)
@@ -69,13 +71,13 @@ func guestFates(t *testing.T, nodes int, loss []strike, seed uint64) []fate {
 // worstFates returns the fates that a row of the table describes.
 func worstFates(t *testing.T, row string, nodes int, seed uint64) []fate {
 	if loss := doubleLosses[row]; loss != nil {
-		return guestFates(t, nodes, loss(nodes), seed)[1:2]
+		return guestFates(t, nodes, loss(nodes), "proof", seed)[1:2]
 	}
 	i := slices.IndexFunc(faults, func(f fault) bool { return f.row == row })
 	if i < 0 {
 		t.Fatalf("the row %q has no fault", row)
 	}
-	all := guestFates(t, nodes, []strike{{faults[i], 2, lossBegins}}, seed)
+	all := guestFates(t, nodes, []strike{{faults[i], 2, lossBegins}}, "proof", seed)
 	worst := slices.MaxFunc(all, func(a, b fate) int { return slices.Index(fates, a.what) - slices.Index(fates, b.what) })
 	return slices.DeleteFunc(all, func(f fate) bool { return f.what != worst.what })
 }
@@ -97,5 +99,29 @@ func TestLosses(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestOnlyAnUnprovenBMCDelays compares failovers with those of protocol 18, which doubts no power-off.
+func TestOnlyAnUnprovenBMCDelays(t *testing.T) {
+	const spread = 10 // the seconds by which the durations of agents and starts differ
+	for _, c := range []struct {
+		nodes        int
+		fault, proof string
+		later        bool
+	}{
+		{2, "panic", "none", false},
+		{3, "host", "none", false},
+		{3, "panic", "test", false},
+		{3, "panic", "identity", false},
+		{3, "panic", "none", true},
+	} {
+		loss := []strike{strikeAt(c.fault, 2, 0)}
+		loss[0].seconds = 0 // the host does not return
+		before, now := guestFates(t, c.nodes, loss, "upgrade node1 older", 1)[1], guestFates(t, c.nodes, loss, "proof "+c.proof+" node2", 1)[1]
+		if later := now.seconds > before.seconds+spread; later != c.later || before.what != "Restart" || now.what != "Restart" {
+			t.Errorf("%+v: the guest's fate is %+v, and was %+v", c, now, before)
+		}
+		t.Logf("%+v: %d s, and %d s before", c, now.seconds, before.seconds)
 	}
 }

@@ -71,7 +71,7 @@ func (s *Sim) checkMaintenance(h *host, a rgmanager.Action) {
 	case rgmanager.Stop:
 		forbidden = a.Hard && h.Runs[a.Service] != nil && !h.Runs[a.Service].Manual && !h.cut
 	}
-	if s.maintenance.confirmed && s.violated(ruleMaintenance, subject{}, forbidden) {
+	if s.maintenance.confirmed && s.violated(ruleMaintenance, subject{inMaintenance: true}, forbidden) {
 		s.fail("maintenance", "node %d begins %q in maintenance mode", h.ID, a)
 	}
 }
@@ -79,10 +79,17 @@ func (s *Sim) checkMaintenance(h *host, a rgmanager.Action) {
 // checkMaintenanceKept checks that a cluster that is whole again is still in confirmed maintenance
 // mode. It forgets a confirmation that was lost under an exemption.
 func (s *Sim) checkMaintenanceKept(m *rgmanager.Manager) {
-	if s.maintenance.confirmed && s.violated(ruleMaintenance, subject{}, !m.Maintenance.On) {
+	if s.maintenance.confirmed && s.violated(ruleMaintenance, subject{inMaintenance: true}, !m.Maintenance.On) {
 		s.fail("maintenance", "the confirmed maintenance mode has ended without a request")
 	}
 	s.maintenance.confirmed = s.maintenance.confirmed && m.Maintenance.On
+}
+
+// outvotesRestore reports whether every quorum must know of the confirmed maintenance mode: the nodes alone have the
+// votes, and only one of them has changed its system disk.
+func (s *Sim) outvotesRestore() bool {
+	replaced := slices.DeleteFunc(slices.Clone(s.hosts), func(h *host) bool { return !h.diskReplaced })
+	return s.maintenance.confirmed && len(replaced) == 1 && !s.set.twoNode && s.set.device == "" && !s.ranOlderRelease
 }
 
 // endMaintenance turns the mode off after the last fault, as an administrator would.

@@ -118,7 +118,9 @@ func (o *op) awaitWitness(a rgmanager.Fence) {
 	switch h := o.p.h; {
 	case o.taken:
 	case o.p.stalledUntil <= h.s.now && h.witnessEnded(a.Victim):
-		managed := func(name string) bool { return o.p.core.Conf().Service(name) != nil } // I1 covers one that is added later
+		managed := func(name string) bool { // I1 covers a VM that is added in the victim's absence
+			return o.p.core.Conf().Service(name) != nil && !h.s.host(a.Victim).ranWhenAdded(name)
+		}
 		h.s.trace(h.ID, "the witness shows that node %d runs nothing", a.Victim)
 		if victim := h.s.host(a.Victim); slices.ContainsFunc(victim.guests(), managed) {
 			h.s.fail("I2", "node %d counts as fenced by its watchdog, and runs %v", a.Victim, victim.guests())

@@ -24,7 +24,7 @@ type switchOutages struct {
 }
 
 // harmless are the commands beside which I27 is checked.
-var harmless = []string{"brief", "switch", "runs", "migrate", "snapshot", "freeze", "unfreeze", "drain", "undrain", "lock", "unlock", "clock", "guest", "hold"}
+var harmless = []string{"brief", "proof", "installations", "switch", "runs", "migrate", "snapshot", "freeze", "unfreeze", "drain", "undrain", "lock", "unlock", "clock", "guest", "hold"}
 
 // rebootSwitch plays `switch MS SKEW [storage]`. All hosts lose each other and the fence devices, and with `storage`
 // also their disks and the witness. The fence devices return after MS, and the hosts within another SKEW.

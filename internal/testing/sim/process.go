@@ -73,13 +73,13 @@ func (h *host) spawn() {
 	s := h.s
 	s.boots++
 	unclean, left := h.disk.record.Unclean(h.bootID()), h.disk.record.Clean
-	h.standIn = nil
+	h.standIn, h.withoutCmand = nil, false
 	h.disk.record.BootID, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
 	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, joinedAt: map[cluster.NodeID]int64{}, shown: map[string]string{}, lifeOf: map[cluster.NodeID]life{}, evictionPendingSince: map[cluster.NodeID]int64{}}
 	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
 	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
-	self.Intent, self.KeptUntil = h.disk.intent, h.kept
+	self.Intent, self.KeptUntil, self.Installation = h.disk.intent, h.kept, h.installation()
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
 	self.Disarmed, self.Holds, self.DiskMoves = h.disarmed, h.holds, h.DiskMoves()
 	if h.dog {
@@ -300,6 +300,7 @@ func (p *process) carryOut(effects []local.Effect) {
 			s.replied(p, e)
 		case local.ConfigActivated:
 			s.configured(p, e.Conf)
+			p.auditSoon()
 			h.armWatchdog(e.Conf)
 			text := p.core.Text()
 			s.after(between(h.rng, 0, pick[int64](h.rng, 50, 50, 50, 5000)), func() {
@@ -372,7 +373,15 @@ func (p *process) end(err error) {
 				h.Stop(p.core.Conf().Services[i].FullName())
 			}
 		}
-		if _, apart := errors.AsType[*replica.ReleaseError](err); !apart { // else systemd does not try again
+		switch _, apart := errors.AsType[*replica.ReleaseError](err); {
+		case apart: // systemd does not try again
+		case errors.Is(err, local.ErrReplaced): // nor here
+			h.turnedAway = h.disk.installation
+			if s.faultsOff {
+				h.reinstate()
+				s.after(1000, h.spawn)
+			}
+		default:
 			s.after(between(h.rng, 1000, 2000)+h.exitDelay(p.core.KeepsAtExit(s.time(), err)), h.spawn)
 		}
 	}

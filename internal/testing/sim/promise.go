@@ -22,26 +22,38 @@ func (s *Sim) checkPromise() {
 			}
 		}
 		managed := slices.DeleteFunc(h.Names(), func(name string) bool { return c.Service(name) == nil })
-		relying := s.relyOnWatchdog(h)
 		for _, name := range managed {
-			if s.violated(i26Armed, subject{host: h, service: name, run: h.Runs[name], quorum: relying}, len(relying) > 0) {
+			relying := s.relyOnWatchdog(h, name)
+			if s.violated(i26Armed, subject{host: h, service: name, run: h.Runs[name], quorum: relying, inMaintenance: h.disarmed}, len(relying) > 0) {
 				s.fail("I26", "node %d runs %s without a watchdog, and a quorum of %v would rely on one", h.ID, name, relying)
 			}
 		}
 	}
 }
 
-// relyOnWatchdog returns other nodes that have or can form a quorum that takes a host's watchdog to be armed.
-func (s *Sim) relyOnWatchdog(h *host) cluster.NodeIDs {
+// awaitsReport reports whether a quorum with these settings would start a VM only after a host's report or power-off.
+// Protocol 18 stores no such wait, and I26 then covers only the VMs that the host has in its cluster.conf.
+func (h *host) awaitsReport(i rgmanager.Intent, name string) bool {
+	if i.Unasked == nil {
+		return isVM(name) && h.s.settings(h.activeFile).conf.Service(name) == nil
+	}
+	unasked, known := i.Unasked[name]
+	return isVM(name) && (!known || unasked.Has(h.ID))
+}
+
+// relyOnWatchdog returns other nodes that have or can form a quorum that takes a host's watchdog to end a service.
+func (s *Sim) relyOnWatchdog(h *host, name string) cluster.NodeIDs {
 	relies := func(i rgmanager.Intent) bool {
-		return i.Watchdogs[h.ID] != 0 && !i.Maintenance.On && !i.Maintenance.Disarmed.Has(h.ID)
+		return i.Watchdogs[h.ID] != 0 && !i.Maintenance.On && !i.Maintenance.Disarmed.Has(h.ID) && !h.awaitsReport(i, name)
 	}
 	for _, o := range s.hosts {
 		if o == h || o.gone {
 			continue
 		}
 		if p := o.proc; p != nil && p.hasQuorum() && p.core.Manager().MustBeFenced(h.ID) && p.stalledUntil <= s.now {
-			if m := p.core.Manager(); m.Nodes[h.ID].Watchdog != 0 && !m.Maintenance.On && !m.Maintenance.Disarmed.Has(h.ID) {
+			m := p.core.Manager()
+			armed := m.Nodes[h.ID].Watchdog != 0 && !m.Maintenance.On && !m.Maintenance.Disarmed.Has(h.ID)
+			if armed && !h.awaitsReport(m.Intent(), name) {
 				return m.Online()
 			}
 		}

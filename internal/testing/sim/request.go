@@ -132,6 +132,9 @@ func (s *Sim) replied(p *process, r rgmanager.Reply) {
 	s.checkPrediction(w, r)
 	s.checkCause(w, r)
 	s.trace(p.h.ID, "answer to %s %s: %s", w.verb, w.service, r.Result)
+	if w.verb == cluster.MaintenanceOn && r.Problem != "" {
+		s.trace(p.h.ID, "log: %s", r.Problem)
+	}
 	if r.Result == cluster.Success && !s.exempt(i9Success, subject{request: w}) {
 		s.succeeded(p, w, r)
 	}

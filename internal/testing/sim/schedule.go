@@ -53,6 +53,7 @@ func New(seed uint64) *Schedule {
 			at += between(r, 200, 12_000)
 		}
 	}
+	p.addProofs()
 	return p
 }
 

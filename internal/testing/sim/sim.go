@@ -43,6 +43,7 @@ type Sim struct {
 	faultsOff     bool       // no more faults are injected
 	endsWhenWhole bool       // the command `brief`: the run ends as soon as all is whole and runs after healing
 	patient       bool       // the command `patient`: no request is withdrawn
+	audited       bool       // the command `proof`: the hosts send audits
 	predicting    bool       // the command that is being played is predicted first
 
 	quorumDevice    quorumDevice
@@ -301,6 +302,7 @@ func (s *Sim) heal() {
 			h.proc.crashAfter = 0
 			h.proc.stall(min(h.proc.stalledUntil, s.now))
 		}
+		h.reinstate()
 		h.on()
 	}
 	s.topology()

@@ -120,10 +120,10 @@ func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence)
 		other := h.s.hosts[int(victim.ID)%len(h.s.hosts)]
 		act(other)
 		other.deceived = other.powered // it is not notified
-		victim.belied(h.host)
+		victim.belied(h.host, h.mustDoubt(victim, a))
 	default:
 		if how == simhost.Lies {
-			victim.belied(h.host)
+			victim.belied(h.host, h.mustDoubt(victim, a))
 		}
 		if how.Do(func() { act(victim) }) != nil {
 			return errSilent
@@ -164,10 +164,11 @@ func (s *Sim) fenceNode(at, victim *host) {
 }
 
 // belied notes that a success was reported which is none.
-func (h *host) belied(by *host) {
+func (h *host) belied(by *host, doubted bool) {
 	if h.powered && !h.cut {
 		h.s.trace(h.ID, "is said to be cut off, and is not")
 		at := h.s.now
+		h.lieDoubted = doubted && (h.lied == nil || h.lieDoubted && h.noDeadlineAt < h.liedAt)
 		h.lied, h.liedAt, h.apart = by, at, h.apart || h.ring == nil || h.ring != by.ring || h.ring.torn
 		wait := 2*h.s.settings(by.disk.conf).conf.RingTimeout().Milliseconds() + lieTime
 		var check func()
@@ -196,7 +197,7 @@ func (h *host) lose(by *host, device string, leaveOff bool) {
 	h.s.checkOutlasted(h, "it is fenced")
 	switch {
 	case device == "fabric" && h.powered && !h.registered:
-		h.belied(by)
+		h.belied(by, false)
 	case device == "fabric":
 		h.s.trace(h.ID, "is cut off from its storage by %d", by.ID)
 		h.cut, h.registered = h.powered, false

@@ -33,7 +33,7 @@ func NewUnmanaged(seed uint64) *Schedule {
 	then(1000, 3000, "update", rest...)
 	then(1000, 10_000, "snapshot", vm)
 	if r.IntN(4) > 0 {
-		then(0, 10_000, pick(r, "down", "down", "cut", "killed", "lose"), node)
+		then(0, 10_000, pick(r, "down", "down", "cut", "killed", "lose", "leave"), node)
 	}
 	if r.IntN(3) == 0 { // the mark on the record must be durable
 		for _, id := range set.nodes.Without(id) {
