@@ -48,8 +48,8 @@ func configuration(_ context.Context, h *host, out *notes) error {
 
 // modes reports unsafe file permissions, such as those of cluster.conf and of root's SSH keys.
 func modes(_ context.Context, h *host, out *notes) error {
-	for _, exposed := range h.Conf.Exposed(h.path(h.File), h.path(h.Home)) {
-		out.warn("ls -l "+h.File+" ~/.ssh", "%s", exposed)
+	for _, exposed := range h.Conf.ExposedFiles(h.path(h.File), h.path(h.Home)) {
+		out.warn("chmod "+exposed.Mode+" "+cluster.ShellWord(exposed.Path), "%s", exposed.Warning)
 	}
 	return nil
 }

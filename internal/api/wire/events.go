@@ -15,6 +15,8 @@ type Event struct {
 	Migrations []cluster.Migration `json:"migrations,omitempty"` // migrations in progress, sorted by service
 	// Left marks the last event of a cmand that has left the cluster on request and is exiting.
 	Left bool `json:"left,omitempty"`
+	// PowerOffs holds the history's entries about destroyed guests. It is set with Left, when nobody can ask any more.
+	PowerOffs []cluster.Entry `json:"power_offs,omitempty"`
 
 	line func() ([]byte, error) // caches the encoding for all copies; nil unless Shared was called
 }

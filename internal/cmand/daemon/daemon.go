@@ -444,7 +444,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	err := d.loop(inner)
 	d.ended = time.Now()
 	if errors.Is(err, local.ErrLeft) {
-		d.farewell = &wire.Event{Status: d.status(), Left: true}
+		d.farewell = &wire.Event{Status: d.status(), Left: true, PowerOffs: d.powerOffs()}
 	}
 	close(d.stopped)
 	cancel()

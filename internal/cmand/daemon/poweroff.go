@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -58,6 +59,11 @@ func (d *Daemon) withPowerOffs(a wire.Action, began int64, answer wire.Answer) w
 		}
 	}
 	return answer
+}
+
+// powerOffs returns the history's entries about destroyed guests.
+func (d *Daemon) powerOffs() []cluster.Entry {
+	return slices.DeleteFunc(d.history.of(""), func(e cluster.Entry) bool { return e.What != cluster.EntryDestroy })
 }
 
 // powerOffRecorded reports whether the manager has just announced the power-off of a VM on this node. It does that for

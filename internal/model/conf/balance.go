@@ -38,14 +38,14 @@ func (r *reader) balance(rm *etree.Element) (b Balance) {
 	case BalanceAdvise, BalanceAuto:
 		b.Mode = mode
 	default:
-		r.warn(rm, "balance", "balance %q is ignored: expected off, advise or auto", text)
+		r.ignore(rm, "balance", "balance %q is ignored: expected off, advise or auto", text)
 	}
 	const key = "balance_threshold"
 	text, given := attr(rm, key)
 	switch n, _ := strconv.Atoi(text); {
 	case !given || n == defaultBalanceThreshold:
 	case n < minBalanceThreshold || n > maxBalanceThreshold:
-		r.warn(rm, key, "%s %q is ignored: expected a whole number from %d to %d", key, text, minBalanceThreshold, maxBalanceThreshold)
+		r.ignore(rm, key, "%s %q is ignored: expected a whole number from %d to %d", key, text, minBalanceThreshold, maxBalanceThreshold)
 	default:
 		b.Percent = n
 	}

@@ -81,7 +81,7 @@ func (r *reader) dlm(root *etree.Element, c *Config) {
 	}
 	protocol, _ := attr(dlm, "protocol")
 	if c.DLM.SCTP = protocol == "sctp"; !slices.Contains([]string{"", "tcp", "sctp", "detect"}, protocol) {
-		r.warn(dlm, "protocol", "unknown protocol %q; using tcp: expected tcp, sctp or detect", protocol)
+		r.ignore(dlm, "protocol", "unknown protocol %q; using tcp: expected tcp, sctp or detect", protocol)
 	}
 	n := 0
 	if r.number(dlm, "log_debug", &n) && n != 0 {
@@ -102,7 +102,7 @@ func (r *reader) lockspace(e *etree.Element, c *Config) {
 	var space Lockspace
 	r.text(e, "name", &space.Name)
 	if space.Name == "" || len(space.Name) > maxLength || strings.ContainsAny(space.Name, " \t\r\n") {
-		r.warn(e, "name", "lockspace %q is ignored: expected a name of 1 to %d characters without spaces", space.Name, maxLength)
+		r.ignore(e, "name", "lockspace %q is ignored: expected a name of 1 to %d characters without spaces", space.Name, maxLength)
 		return
 	}
 	r.flag(e, "nodir", &space.NoDir)
@@ -110,7 +110,7 @@ func (r *reader) lockspace(e *etree.Element, c *Config) {
 		name, _ := attr(m, "name")
 		i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Name == name })
 		if i < 0 {
-			r.warn(m, "name", "master %q is ignored: expected the name of a clusternode", name)
+			r.ignore(m, "name", "master %q is ignored: expected the name of a clusternode", name)
 			continue
 		}
 		master := LockMaster{c.Nodes[i].ID, 1}

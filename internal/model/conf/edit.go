@@ -212,6 +212,42 @@ func (e Element) Add(name string, attrs ...Attr) Element {
 	return c
 }
 
+// AddLine is Add, but puts the child on a line of its own, also in a file whose formatting is preserved.
+func (e Element) AddLine(name string, attrs ...Attr) Element {
+	outer := indentation(e.e)
+	inner := outer + "\t"
+	if siblings := e.e.ChildElements(); len(siblings) > 0 && indentation(siblings[0]) != "" {
+		inner = indentation(siblings[0])
+	}
+	if outer == "" && inner == "\t" { // the writer formats a file without line breaks
+		return e.Add(name, attrs...)
+	}
+	if last := len(e.e.Child) - 1; last >= 0 && lineStart(e.e.Child[last]) != "" {
+		outer = lineStart(e.e.RemoveChildAt(last))
+	}
+	e.e.CreateText(inner)
+	c := e.Add(name, attrs...)
+	e.e.CreateText(outer)
+	return c
+}
+
+// indentation returns the line break and the white space before an element, or "" if it does not begin a line.
+func indentation(e *etree.Element) string {
+	if e.Index() < 1 {
+		return ""
+	}
+	return lineStart(e.Parent().Child[e.Index()-1])
+}
+
+// lineStart returns the last line break of a token and what follows it, or "" unless the token is such white space.
+func lineStart(t etree.Token) string {
+	text, ok := t.(*etree.CharData)
+	if !ok || strings.TrimSpace(text.Data) != "" || !strings.Contains(text.Data, "\n") {
+		return ""
+	}
+	return text.Data[strings.LastIndex(text.Data, "\n"):]
+}
+
 // MoveBefore puts the element in front of a sibling.
 func (e Element) MoveBefore(sibling Element) {
 	parent := e.e.Parent()

@@ -35,12 +35,22 @@ func (c *Config) Exposure(found, waits bool) string {
 // Exposed returns a warning for each administrator-maintained file whose permissions are too open. It checks
 // the cluster.conf at the path `file`, the key file that the configuration names or the one beside `file`, and the SSH keys in the
 // home directory. A file is skipped if stat fails. An empty argument disables the corresponding check.
-func (c *Config) Exposed(file, home string) []string {
-	var found []string
+func (c *Config) Exposed(file, home string) (warnings []string) {
+	for _, f := range c.ExposedFiles(file, home) {
+		warnings = append(warnings, f.Warning)
+	}
+	return warnings
+}
+
+// ExposedFile is a file whose permissions are too open, with the mode that it should have.
+type ExposedFile struct{ Path, Mode, Warning string }
+
+// ExposedFiles is Exposed, with the remedy for each file.
+func (c *Config) ExposedFiles(file, home string) (found []ExposedFile) {
 	visit := func(path string, forbidden fs.FileMode, why, mode string) {
 		fi, err := os.Stat(path)
 		if err == nil && fi.Mode().IsRegular() && fi.Mode().Perm()&forbidden != 0 {
-			found = append(found, fmt.Sprintf("%s has mode %04o: %s; expected %s", path, fi.Mode().Perm(), why, mode))
+			found = append(found, ExposedFile{path, mode, fmt.Sprintf("%s has mode %04o: %s; expected %s", path, fi.Mode().Perm(), why, mode)})
 		}
 	}
 	key := c.KeyFile

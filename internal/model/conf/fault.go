@@ -38,6 +38,8 @@ type Fault struct {
 	Severity Severity
 	// Interim is set for a warning that a correct series of changes passes through.
 	Interim bool
+	// Ignored is set for a warning that an attribute is ignored, or is read as another value.
+	Ignored bool
 	// New is set for advice about a likely slip that the active configuration lacks. An update shows it.
 	New bool
 }

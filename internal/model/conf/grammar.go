@@ -78,7 +78,7 @@ func (r *reader) warnUnknown(e *etree.Element) {
 	for _, a := range e.Attr {
 		key := a.FullKey()
 		if !g.knows(key) && !strings.HasPrefix(key, "__") && !strings.HasPrefix(key, "xml") {
-			r.warn(e, key, "unknown attribute %s in <%s> is ignored", key, e.FullTag())
+			r.ignore(e, key, "unknown attribute %s in <%s> is ignored", key, e.FullTag())
 		}
 	}
 	for c := range e.ChildElementsSeq() {

@@ -58,7 +58,7 @@ func (r *reader) toggle(e *etree.Element, t toggle, to *bool) {
 	case t.on:
 		*to = true
 	default:
-		r.warn(e, t.key, "%s %q is ignored: expected %s or %s", t.key, v, t.off, t.on)
+		r.ignore(e, t.key, "%s %q is ignored: expected %s or %s", t.key, v, t.off, t.on)
 	}
 }
 
@@ -70,7 +70,7 @@ func (r *reader) guest(e *etree.Element, g *Guest) {
 	r.wholeSeconds(e, "ready_delay", &g.ReadyDelay)
 	timeout := time.Duration(-1)
 	if r.wholeSeconds(e, "ready_timeout", &timeout); timeout == 0 {
-		r.warn(e, "ready_timeout", "ready_timeout 0 is ignored: expected at least 1")
+		r.ignore(e, "ready_timeout", "ready_timeout 0 is ignored: expected at least 1")
 	} else if timeout > 0 {
 		g.ReadyTimeout = timeout
 	}

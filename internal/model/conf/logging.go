@@ -94,7 +94,7 @@ func (r *reader) logging(root *etree.Element, c *Config) {
 		if name, _ := attr(e, "name"); logs[name] != nil {
 			r.logSettings(e, logs[name])
 		} else if !hasWord(otherRHCSDaemons, name) {
-			r.warn(e, "name", "logging settings for unknown daemon %q are ignored: expected %s", name, strings.Join(logDaemons, " or "))
+			r.ignore(e, "name", "logging settings for unknown daemon %q are ignored: expected %s", name, strings.Join(logDaemons, " or "))
 		} else {
 			r.fault(Advice, e, "name", "logging settings for %q are ignored: they apply only to %s", name, strings.Join(logDaemons, ", "))
 		}
@@ -120,7 +120,7 @@ func (r *reader) logSettings(e *etree.Element, l *Log) {
 	if file, _ := attr(e, "logfile"); filepath.IsAbs(file) {
 		l.File = file
 	} else if file != "" {
-		r.warn(e, "logfile", "logfile %q is ignored: expected an absolute path", file)
+		r.ignore(e, "logfile", "logfile %q is ignored: expected an absolute path", file)
 	}
 }
 
@@ -132,7 +132,7 @@ func (r *reader) oldLogSettings(e *etree.Element, l *Log) {
 		l.SyslogPriority = min(Priority(atoi(level)), LogDebug)
 		l.FilePriority = l.SyslogPriority
 	case given:
-		r.warn(e, "log_level", "log_level %q is ignored: expected 0 to 7", level)
+		r.ignore(e, "log_level", "log_level %q is ignored: expected 0 to 7", level)
 	}
 }
 
@@ -141,7 +141,7 @@ func (r *reader) facility(e *etree.Element, key string, to *int) {
 	switch i := slices.Index(facilities, strings.ToLower(name)); {
 	case name == "":
 	case i < 0:
-		r.warn(e, key, "%s %q is ignored: expected a syslog facility such as daemon or local4", key, name)
+		r.ignore(e, key, "%s %q is ignored: expected a syslog facility such as daemon or local4", key, name)
 	default:
 		*to = i
 	}
@@ -152,6 +152,6 @@ func (r *reader) logPriority(e *etree.Element, key string, to *Priority) {
 	if p, ok := ParsePriority(name); ok {
 		*to = p
 	} else if name != "" {
-		r.warn(e, key, "%s %q is ignored: expected one of %s", key, name, strings.Join(priorities, ", "))
+		r.ignore(e, key, "%s %q is ignored: expected one of %s", key, name, strings.Join(priorities, ", "))
 	}
 }

@@ -39,6 +39,6 @@ func (r *reader) convergence(e *etree.Element, vm *VM) {
 			vm.MaxDowntime = limit
 		}
 	} else if given {
-		r.warn(e, key, "%s %q is ignored: expected 1 to %d milliseconds", key, text, maxDowntimeMillis)
+		r.ignore(e, key, "%s %q is ignored: expected 1 to %d milliseconds", key, text, maxDowntimeMillis)
 	}
 }

@@ -2,12 +2,12 @@ package conf
 
 import "github.com/beevik/etree"
 
-// outlineAttributes are the attributes that name elements or influence quorum and placement. None holds a
+// outlineAttributes are the attributes that name elements or influence quorum, placement and stops. None holds a
 // secret.
 const outlineAttributes = "name ref address agent label config_version nodeid votes two_node expected_votes witness " +
 	"clean_start skip_undefined disabled max_starts max_stops max_migrations placement memory_reserve memory_overcommit balance balance_threshold " +
 	"ordered restricted nofailback priority domain autostart exclusive recovery max_restarts depend after ready ready_delay ready_timeout " +
-	"anti_affinity anti_affinity_strict fault_timeout fault_fencing failback_delay __independent_subtree SID InstanceName"
+	"anti_affinity anti_affinity_strict fault_timeout fault_fencing failback_delay no_kill timeout __independent_subtree SID InstanceName"
 
 // Outline returns the file reduced to its elements and the outlineAttributes, without comments or text.
 // That is enough to show resource trees.

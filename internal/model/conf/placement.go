@@ -50,20 +50,20 @@ func (r *reader) placement(rm *etree.Element) (p Placement) {
 	policy, given := attr(rm, "placement")
 	p.ByMemory = policy == "memory"
 	if given && !p.ByMemory && policy != "count" {
-		r.warn(rm, "placement", "placement %q is ignored: expected count or memory", policy)
+		r.ignore(rm, "placement", "placement %q is ignored: expected count or memory", policy)
 	}
 	if text, given := attr(rm, "memory_reserve"); given {
 		if n, err := strconv.ParseUint(text, 10, 31); err == nil {
 			p.Reserve = new(cluster.MiB(n))
 		} else {
-			r.warn(rm, "memory_reserve", "memory_reserve %q is ignored: expected a number of MiB without a unit", text)
+			r.ignore(rm, "memory_reserve", "memory_reserve %q is ignored: expected a number of MiB without a unit", text)
 		}
 	}
 	if text, given := attr(rm, "memory_overcommit"); given {
 		if n, err := strconv.Atoi(text); err == nil && n >= 100 && n <= maxOvercommit {
 			p.ExtraPercent = n - 100
 		} else {
-			r.warn(rm, "memory_overcommit", "memory_overcommit %q is ignored: expected a percentage from 100 to %d, such as 150", text, maxOvercommit)
+			r.ignore(rm, "memory_overcommit", "memory_overcommit %q is ignored: expected a percentage from 100 to %d, such as 150", text, maxOvercommit)
 		}
 	}
 	return p

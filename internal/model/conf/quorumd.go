@@ -133,7 +133,7 @@ func (r *reader) diskPolicies(e *etree.Element, q *QuorumDisk) {
 	q.MaxErrorCycles = r.bounded(e, "max_error_cycles", 0, maxCycles, 0)
 	r.text(e, "scheduler", &q.Scheduler)
 	if !slices.Contains([]string{"rr", "fifo", "other"}, q.Scheduler) {
-		r.warn(e, "scheduler", "scheduler %q is ignored: expected rr, fifo or other", q.Scheduler)
+		r.ignore(e, "scheduler", "scheduler %q is ignored: expected rr, fifo or other", q.Scheduler)
 		q.Scheduler = "rr"
 	}
 	if q.Scheduler == "other" {
@@ -152,7 +152,7 @@ func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duratio
 	}
 	tko := r.bounded(e, "tko", 1, maxCycles, max(int(token/interval-1)/2, 4))
 	if tko < 3 {
-		r.warn(e, "tko", "tko %d declares a node down after one slow write; using 3", tko)
+		r.ignore(e, "tko", "tko %d declares a node down after one slow write; using 3", tko)
 		tko = 3
 	}
 	q.Interval, q.Timeout = min(interval, token/4), interval*time.Duration(tko)
@@ -167,7 +167,7 @@ func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duratio
 	q.Lease = cmp.Or(poll, max(q.VoteTimeout, pathFailover+stallMargin+token/4+2*q.Interval))
 	switch {
 	case q.Interval < interval:
-		r.warn(e, "interval", "interval %v is too long for the token timeout of %v; using %v", interval, token, q.Interval)
+		r.ignore(e, "interval", "interval %v is too long for the token timeout of %v; using %v", interval, token, q.Interval)
 	case q.Timeout >= token:
 		r.warn(e, "tko", "interval times tko is %v, but the token timeout of %v decides when a node has failed; remove tko or raise <totem token>", q.Timeout, token)
 	}
@@ -185,7 +185,7 @@ func (r *reader) heuristics(parent *etree.Element, q *QuorumDisk) {
 		r.text(e, "program", &h.Program)
 		switch {
 		case h.Program == "":
-			r.warn(e, "program", "heuristic without a program is ignored")
+			r.ignore(e, "program", "heuristic without a program is ignored")
 			continue
 		case len(q.Heuristics) == maxHeuristics:
 			r.warn(e, "", "more than %d heuristics: this one is ignored", maxHeuristics)
@@ -197,14 +197,14 @@ func (r *reader) heuristics(parent *etree.Element, q *QuorumDisk) {
 	}
 	q.MinScore = cmp.Or(r.bounded(parent, "min_score", 0, maxHeuristics*maxScore, 0), q.MaxScore()/2+1)
 	if q.MinScore > 1 && len(q.Heuristics) == 0 {
-		r.warn(parent, "min_score", "min_score %d is ignored, because there are no heuristics", q.MinScore)
+		r.ignore(parent, "min_score", "min_score %d is ignored, because there are no heuristics", q.MinScore)
 		q.MinScore = 1
 	}
 	if q.MinScore > q.MaxScore() {
 		r.warn(parent, "min_score", "min_score %d is above the highest possible score, %d: the quorum disk never votes; lower it", q.MinScore, q.MaxScore())
 	}
 	if q.MasterWins && len(q.Heuristics) > 0 {
-		r.warn(parent, "master_wins", "master_wins is ignored, because there are heuristics")
+		r.ignore(parent, "master_wins", "master_wins is ignored, because there are heuristics")
 		q.MasterWins = false
 	}
 }
@@ -227,7 +227,7 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 		r.warn(cman, "two_node", "%s; remove two_node and expected_votes, or remove quorumd if the disk does not exist", effect)
 		c.TwoNode, c.ExpectedVotes, q.Votes = false, 0, max(q.Votes, 1)
 	case c.ExpectedVotes > 0 && c.ExpectedVotes < total:
-		r.warn(cman, "expected_votes", "expected_votes %d is ignored: the nodes and the quorum disk have %d votes; remove the attribute", c.ExpectedVotes, total)
+		r.ignore(cman, "expected_votes", "expected_votes %d is ignored: the nodes and the quorum disk have %d votes; remove the attribute", c.ExpectedVotes, total)
 		c.ExpectedVotes = 0
 	case c.ExpectedVotes > total:
 		r.warn(cman, "expected_votes", "expected_votes %d is more than the %d votes of the nodes and the quorum disk: quorum needs %d votes; remove the attribute", c.ExpectedVotes, total, c.ExpectedVotes/2+1)

@@ -130,7 +130,7 @@ func (r *reader) nodes(parent *etree.Element, c *Config) {
 		n := r.set.node
 		r.text(e, "name", &n.Name)
 		if n.Name == "" {
-			r.warn(e, "name", "clusternode without a name is ignored")
+			r.ignore(e, "name", "clusternode without a name is ignored")
 			continue
 		}
 		if c.NodeByName(n.Name) != nil {
@@ -146,7 +146,7 @@ func (r *reader) nodes(parent *etree.Element, c *Config) {
 			if name, _ := attr(alt, "name"); name != "" {
 				n.AltNames = append(n.AltNames, name)
 			} else {
-				r.warn(alt, "name", "altname of clusternode %q has no name and is ignored", n.Name)
+				r.ignore(alt, "name", "altname of clusternode %q has no name and is ignored", n.Name)
 			}
 		}
 		c.Nodes = append(c.Nodes, n)
@@ -212,7 +212,7 @@ func (r *reader) quorum(root *etree.Element, c *Config) {
 		}
 	}
 	if c.TwoNode && c.ExpectedVotes > 1 {
-		r.warn(cman, "expected_votes", "expected_votes %d is ignored: two_node sets it to 1", c.ExpectedVotes)
+		r.ignore(cman, "expected_votes", "expected_votes %d is ignored: two_node sets it to 1", c.ExpectedVotes)
 	}
 	votes := c.allVotes()
 	switch half := c.ExpectedVotes/2 + 1; {
@@ -250,13 +250,13 @@ func (r *reader) fencing(root *etree.Element, c *Config) {
 		r.text(e, "agent", &fd.Agent)
 		switch {
 		case fd.Name == "":
-			r.warn(e, "name", "fencedevice without a name is ignored")
+			r.ignore(e, "name", "fencedevice without a name is ignored")
 			continue
 		case fd.Agent == "":
 			r.warn(e, "agent", "fencedevice %q has no agent: fencing with it fails", fd.Name)
 		}
 		if slices.ContainsFunc(c.FenceDevices, func(o FenceDevice) bool { return o.Name == fd.Name }) {
-			r.warn(e, "name", "duplicate fencedevice %q: only the first is used", fd.Name)
+			r.ignore(e, "name", "duplicate fencedevice %q: only the first is used", fd.Name)
 			continue
 		}
 		c.FenceDevices = append(c.FenceDevices, fd)
@@ -308,7 +308,7 @@ func (r *reader) method(e *etree.Element, n *Node, lines *[]deviceLine) {
 		return
 	}
 	if slices.ContainsFunc(n.Fence, func(o FenceMethod) bool { return o.Name == m.Name }) {
-		r.warn(e, "name", "clusternode %q has two methods named %q: method names must be unique", n.Name, m.Name)
+		r.ignore(e, "name", "clusternode %q has two methods named %q: method names must be unique", n.Name, m.Name)
 	}
 	m.Devices = r.devices(e, n.Name, lines)
 	if len(m.Devices) == 0 {

@@ -22,6 +22,12 @@ func (r *reader) warn(e *etree.Element, key, format string, args ...any) {
 	r.fault(Warning, e, key, format, args...)
 }
 
+// ignore records the warning that the value of an attribute is not used as it is written.
+func (r *reader) ignore(e *etree.Element, key, format string, args ...any) {
+	r.warn(e, key, format, args...)
+	r.faults[len(r.faults)-1].Ignored = true
+}
+
 func (r *reader) refuse(e *etree.Element, key, format string, args ...any) {
 	r.fault(Error, e, key, format, args...)
 }
@@ -96,7 +102,7 @@ func (r *reader) number(e *etree.Element, key string, to *int) bool {
 	}
 	*to = atoi(v)
 	if !isNumber(v) {
-		r.warn(e, key, "%s %q is not a number; using %d", key, v, *to)
+		r.ignore(e, key, "%s %q is not a number; using %d", key, v, *to)
 	}
 	return true
 }
@@ -121,7 +127,7 @@ func (r *reader) yes(e *etree.Element, key string, to *bool) {
 func (r *reader) expect(e *etree.Element, key string, kind Kind) {
 	v, _ := attr(e, key)
 	if problem := kind.Mismatch(key, v); problem != "" {
-		r.warn(e, key, "%s", problem)
+		r.ignore(e, key, "%s", problem)
 	}
 }
 
@@ -129,7 +135,7 @@ func (r *reader) expect(e *etree.Element, key string, kind Kind) {
 // is neither one of them nor a spelling of false.
 func (r *reader) onlyWords(e *etree.Element, key string, words ...string) {
 	if v, ok := attr(e, key); ok && !IsNo(v) && !slices.Contains(words, v) {
-		r.warn(e, key, "%s %q is treated as no: expected %s or no", key, v, strings.Join(words, ", "))
+		r.ignore(e, key, "%s %q is treated as no: expected %s or no", key, v, strings.Join(words, ", "))
 	}
 }
 
@@ -137,7 +143,7 @@ func (r *reader) onlyWords(e *etree.Element, key string, words ...string) {
 // with a warning.
 func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least int, to *time.Duration) {
 	if v, ok := attr(e, key); ok && !isNumber(v) && atoi(v) < least {
-		r.warn(e, key, "%s %q is ignored: expected a number without a unit, at least %d", key, v, least)
+		r.ignore(e, key, "%s %q is ignored: expected a number without a unit, at least %d", key, v, least)
 		return
 	}
 	n := 0
@@ -145,7 +151,7 @@ func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least i
 		return
 	}
 	if n < least {
-		r.warn(e, key, "%s %d is ignored: expected at least %d", key, n, least)
+		r.ignore(e, key, "%s %d is ignored: expected at least %d", key, n, least)
 		return
 	}
 	*to = time.Duration(n) * unit
@@ -154,7 +160,7 @@ func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least i
 // wholeSeconds reads a number of seconds. Unlike ticks, it rejects "2m" instead of reading it as 2 s.
 func (r *reader) wholeSeconds(e *etree.Element, key string, to *time.Duration) {
 	if v, ok := attr(e, key); ok && !isNumber(v) {
-		r.warn(e, key, "%s %q is ignored: expected a number of seconds without a unit", key, v)
+		r.ignore(e, key, "%s %q is ignored: expected a number of seconds without a unit", key, v)
 		return
 	}
 	r.ticks(e, key, time.Second, 0, to)

@@ -41,12 +41,12 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 		c.ShutdownPolicy = policy
 	default:
 		if given {
-			r.warn(rm, "shutdown_policy", "shutdown_policy %q is ignored: expected stop, migrate or freeze", policy)
+			r.ignore(rm, "shutdown_policy", "shutdown_policy %q is ignored: expected stop, migrate or freeze", policy)
 		}
 	}
 	for key, to := range map[string]*int{"max_starts": &c.Limits.Starts, "max_stops": &c.Limits.Stops, "max_migrations": &c.Limits.Migrations} {
 		if n := *to; r.number(rm, key, to) && *to < 1 {
-			r.warn(rm, key, "%s %d is ignored: expected at least 1", key, *to)
+			r.ignore(rm, key, "%s %d is ignored: expected at least 1", key, *to)
 			*to = n
 		}
 	}
@@ -102,10 +102,10 @@ func (r *reader) domains(parent *etree.Element, c *Config) {
 		r.text(e, "name", &d.Name)
 		switch {
 		case d.Name == "":
-			r.warn(e, "name", "failoverdomain without a name is ignored")
+			r.ignore(e, "name", "failoverdomain without a name is ignored")
 			continue
 		case seen[strings.ToLower(d.Name)]:
-			r.warn(e, "name", "duplicate failoverdomain %q: it and all later domains are ignored", d.Name)
+			r.ignore(e, "name", "duplicate failoverdomain %q: it and all later domains are ignored", d.Name)
 			return
 		}
 		seen[strings.ToLower(d.Name)] = true
@@ -125,17 +125,17 @@ func (r *reader) domainMembers(domain *etree.Element, d FailoverDomain, c *Confi
 		r.text(e, "name", &m.Node)
 		switch {
 		case m.Node == "":
-			r.warn(e, "name", "failoverdomainnode of domain %q has no name and is ignored", d.Name)
+			r.ignore(e, "name", "failoverdomainnode of domain %q has no name and is ignored", d.Name)
 			continue
 		case seen[m.Node]:
-			r.warn(e, "name", "node %q is listed twice in domain %q: this entry and all later ones are ignored", m.Node, d.Name)
+			r.ignore(e, "name", "node %q is listed twice in domain %q: this entry and all later ones are ignored", m.Node, d.Name)
 			return members
 		case c.NodeByName(m.Node) == nil:
 			r.warn(e, "name", "node %q of domain %q matches no clusternode; check the spelling", m.Node, d.Name)
 		}
 		seen[m.Node] = true
 		if r.number(e, "priority", &m.Priority) && (m.Priority < 1 || m.Priority > 100) {
-			r.warn(e, "priority", "priority %d of node %q is treated as 0, the highest priority: expected 1 to 100", m.Priority, m.Node)
+			r.ignore(e, "priority", "priority %d of node %q is treated as 0, the highest priority: expected 1 to 100", m.Priority, m.Node)
 			m.Priority = 0
 		}
 		members = append(members, m)
@@ -163,7 +163,7 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 		from := e
 		if ref, ok := attr(e, "ref"); ok {
 			if from = shared[e.Tag+":"+ref]; from == nil {
-				r.warn(e, "ref", "reference to nonexistent resource %q (type %s) is ignored", ref, e.Tag)
+				r.ignore(e, "ref", "reference to nonexistent resource %q (type %s) is ignored", ref, e.Tag)
 				continue
 			}
 		}
@@ -185,10 +185,10 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 		}
 		switch {
 		case svc.Name == "":
-			r.warn(e, "name", "<%s> without a name is ignored", e.Tag)
+			r.ignore(e, "name", "<%s> without a name is ignored", e.Tag)
 			continue
 		case seen[full] != nil:
-			r.warn(e, "name", "%s is defined twice: only the first is used", full)
+			r.ignore(e, "name", "%s is defined twice: only the first is used", full)
 			continue
 		case len(full) > maxFullName:
 			r.warn(e, "name", "name %s is too long: expected at most %d bytes", full, maxFullName)
@@ -225,7 +225,7 @@ func (r *reader) checkServices(c *Config, seen map[string]*etree.Element) {
 		switch strings.ToLower(svc.Recovery) {
 		case "", "restart", "relocate", "disable", "restart-disable":
 		default:
-			r.warn(e, "recovery", "recovery %q of %s is treated as restart: expected restart, relocate, disable or restart-disable", svc.Recovery, svc.FullName())
+			r.ignore(e, "recovery", "recovery %q of %s is treated as restart: expected restart, relocate, disable or restart-disable", svc.Recovery, svc.FullName())
 		}
 	}
 }
@@ -239,7 +239,10 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 		r.exclusive(e, v, &svc.Exclusive)
 	}
 	r.text(e, "recovery", &svc.Recovery)
-	r.number(e, "max_restarts", &svc.MaxRestarts)
+	given := r.number(e, "max_restarts", &svc.MaxRestarts)
+	if given && svc.MaxRestarts < 0 {
+		r.ignore(e, "max_restarts", "max_restarts %d is treated as no limit: expected at least 0", svc.MaxRestarts)
+	}
 	r.span(e, "restart_expire_time", &svc.RestartExpire)
 	r.text(e, "depend", &svc.Depend)
 	r.text(e, "depend_mode", &svc.DependMode)
@@ -291,7 +294,10 @@ func (r *reader) exclusive(e *etree.Element, v string, to *int) {
 		*to = 0
 	default:
 		r.number(e, "exclusive", to)
-		*to = max(*to, 0)
+		if *to < 0 {
+			r.ignore(e, "exclusive", "exclusive %d is treated as 0: expected at least 0", *to)
+			*to = 0
+		}
 	}
 }
 
@@ -342,7 +348,7 @@ func (r *reader) action(e *etree.Element, vm *VM) {
 		if r.span(e, key, &d); d > 0 {
 			*to = d
 		} else if v, _ := attr(e, key); plainDuration.MatchString(v) {
-			r.warn(e, key, "%s %q is ignored: expected at least 1 second", key, v)
+			r.ignore(e, key, "%s %q is ignored: expected at least 1 second", key, v)
 		}
 	}
 	name, _ := attr(e, "name")
@@ -363,7 +369,7 @@ func (r *reader) action(e *etree.Element, vm *VM) {
 		}
 	case "status":
 		if !slices.Contains([]string{"", "0", "10", "*"}, depth) {
-			r.warn(e, "depth", "depth %q is treated as 0: expected 0, 10 or *", depth)
+			r.ignore(e, "depth", "depth %q is treated as 0: expected 0, 10 or *", depth)
 		}
 		if depth != "10" {
 			set("interval", &vm.StatusInterval)
@@ -374,6 +380,6 @@ func (r *reader) action(e *etree.Element, vm *VM) {
 			set("timeout", &vm.DeepTimeout)
 		}
 	default:
-		r.warn(e, "name", "action %q of a VM is ignored: expected start, stop, status or migrate", name)
+		r.ignore(e, "name", "action %q of a VM is ignored: expected start, stop, status or migrate", name)
 	}
 }

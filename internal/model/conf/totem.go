@@ -66,7 +66,7 @@ func (r *reader) totem(e *etree.Element, c *Config) {
 	case mode == "passive", mode == "active":
 		t.RRPMode = mode
 	case ok && mode != "none":
-		r.warn(e, "rrp_mode", "rrp_mode %q is ignored: expected none, passive or active", mode)
+		r.ignore(e, "rrp_mode", "rrp_mode %q is ignored: expected none, passive or active", mode)
 	}
 	for _, number := range totemNumbers {
 		n, ok := r.within(e, number.key, number.least, number.most)
@@ -74,10 +74,10 @@ func (r *reader) totem(e *etree.Element, c *Config) {
 		case !ok || n == number.own:
 			continue
 		case number.key == "token_retransmits_before_loss_const" && ms*5 < minTimeout*(5*n+1):
-			r.warn(e, number.key, "%s %d is ignored: a token of %d ms allows at most %d retransmits, %d ms apart", number.key, n, ms, (ms*5/minTimeout-1)/5, minTimeout)
+			r.ignore(e, number.key, "%s %d is ignored: a token of %d ms allows at most %d retransmits, %d ms apart", number.key, n, ms, (ms*5/minTimeout-1)/5, minTimeout)
 			continue
 		case number.key == "token_retransmit" && n >= ms, number.key == "hold" && n >= ms:
-			r.warn(e, number.key, "%s %d is ignored: expected less than the token, %d", number.key, n, ms)
+			r.ignore(e, number.key, "%s %d is ignored: expected less than the token, %d", number.key, n, ms)
 			continue
 		}
 		t.Extra = append(t.Extra, Attr{number.key, strconv.Itoa(n)})
@@ -112,12 +112,12 @@ func (r *reader) agreement(e *etree.Element, c *Config) {
 		}
 	}
 	if given := int(t.Consensus / time.Millisecond); given > 0 && join > given {
-		r.warn(e, "consensus", "consensus %d is ignored: expected at least join, %d", given, join)
+		r.ignore(e, "consensus", "consensus %d is ignored: expected at least join, %d", given, join)
 		t.Consensus = 0
 	}
 	consensus := timing.DefaultConsensus(t.Token, len(c.Nodes))
 	if most := int(consensus / time.Millisecond); t.Consensus == 0 && join > most && at >= 0 {
-		r.warn(e, "join", "join %d is ignored: expected at most %d, unless consensus is raised to match", join, most)
+		r.ignore(e, "join", "join %d is ignored: expected at most %d, unless consensus is raised to match", join, most)
 		t.Extra = append(t.Extra[:at:at], t.Extra[at+1:]...)
 	}
 }
@@ -132,7 +132,7 @@ func (r *reader) within(e *etree.Element, key string, least, most int) (int, boo
 	if n := atoi(v); isNumber(v) && n >= least && n <= most {
 		return n, true
 	}
-	r.warn(e, key, "%s %q is ignored: expected a number from %d to %d", key, v, least, most)
+	r.ignore(e, key, "%s %q is ignored: expected a number from %d to %d", key, v, least, most)
 	return 0, false
 }
 

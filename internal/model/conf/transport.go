@@ -38,7 +38,7 @@ func (r *reader) defaultMemoryPath(rm *etree.Element) {
 		if network, err := netip.ParsePrefix(text); err == nil && network.Bits() > 0 {
 			p.Network = network.Masked()
 		} else {
-			r.warn(rm, "migration_network", "migration_network %q is ignored: expected a network such as 10.0.5.0/24", text)
+			r.ignore(rm, "migration_network", "migration_network %q is ignored: expected a network such as 10.0.5.0/24", text)
 		}
 	}
 	r.transport(rm, p)
@@ -55,9 +55,9 @@ func (r *reader) transport(e *etree.Element, p *MemoryPath) {
 	switch {
 	case text == "ssh":
 	case text != "tcp" && text != "tls":
-		r.warn(e, key, "%s %q is treated as ssh: expected ssh, tcp or tls", key, text)
+		r.ignore(e, key, "%s %q is treated as ssh: expected ssh, tcp or tls", key, text)
 	case !p.Network.IsValid():
-		r.warn(e, key, "%s %q is treated as ssh: <rm> has no valid migration_network", key, text)
+		r.ignore(e, key, "%s %q is treated as ssh: <rm> has no valid migration_network", key, text)
 	default:
 		p.Direct, p.TLS = true, text == "tls"
 	}

@@ -89,9 +89,9 @@ func (r *reader) unreadInService(e, from *etree.Element) {
 	for _, a := range e.Attr {
 		switch {
 		case a.Key == "__max_failures" && e.Tag == "vm" && atoi(a.Value) > 0:
-			r.warn(e, a.Key, "__max_failures is ignored for a VM: the first failed status check starts recovery")
+			r.ignore(e, a.Key, "__max_failures is ignored for a VM: the first failed status check starts recovery")
 		case from != e && a.Key != "ref" && !strings.HasPrefix(a.Key, "__"):
-			r.warn(e, a.Key, "%s is ignored on a reference; set it in <resources>", a.Key)
+			r.ignore(e, a.Key, "%s is ignored on a reference; set it in <resources>", a.Key)
 		}
 	}
 }

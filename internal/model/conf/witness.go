@@ -22,10 +22,10 @@ func (r *reader) witness(e *etree.Element, q *QuorumDisk, c *Config) {
 	switch {
 	case !q.Witness:
 	case len(c.Nodes) != 2 || !oneVoteEach:
-		r.warn(e, "witness", "witness is ignored: it needs two nodes, and one vote for each node and for quorumd")
+		r.ignore(e, "witness", "witness is ignored: it needs two nodes, and one vote for each node and for quorumd")
 		q.Witness = false
 	case q.Optional:
-		r.warn(e, "witness", "witness is ignored, because two_node is set; remove two_node and expected_votes")
+		r.ignore(e, "witness", "witness is ignored, because two_node is set; remove two_node and expected_votes")
 		q.Witness = false
 	default:
 		q.LoneLease = timing.LoneLease(q.Lease, c.FenceDaemon.PostJoinDelay)

@@ -131,6 +131,9 @@ func (e Event) Advice() string {
 	if e.CutOff {
 		return "Check the restarted services, and look for the cause in the cluster network. The host itself was still running."
 	}
+	if e.Kind == Fenced && e.Requested && e.FencedAt-e.At <= agentTime.Milliseconds() {
+		return "Check the restarted services."
+	}
 	if e.OfHost() {
 		return "Check the restarted services, and look for the cause in the host's log (journalctl -b -1, if it has rebooted)."
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/api/wire"
@@ -64,6 +65,11 @@ func (q *request) formAction(p picture, service string) (action, error) {
 	return w, nil
 }
 
+// stops reports whether the action shuts a running guest down.
+func (w action) stops() bool {
+	return slices.Contains([]cluster.Verb{cluster.Disable, cluster.Stop, cluster.Restart, cluster.Relocate}, w.Verb)
+}
+
 // Title returns the field What with its first letter in uppercase.
 func (w action) Title() string { return capitalized(w.What) }
 
@@ -81,11 +87,36 @@ func (p preview) Possible() bool {
 	return p.Result == cluster.Success || p.Result == cluster.AlreadyRunning
 }
 
+// Refusal says why the action is not possible. The text of the result Failure says nothing.
+func (p preview) Refusal() string {
+	if p.Result == cluster.Failure && p.Problem != "" {
+		return p.Problem
+	}
+	return strings.TrimSpace(p.Result.String() + "\n" + p.Problem)
+}
+
+// Needless reports whether the service already is as the action would leave it.
+func (p preview) Needless(s cluster.Service) bool {
+	frozen := s.Flags&cluster.Frozen != 0
+	switch p.Verb {
+	case cluster.Enable:
+		return s.State == cluster.Started
+	case cluster.Disable:
+		return s.State == cluster.Disabled
+	case cluster.Migrate:
+		return s.Owner == p.Target
+	}
+	return p.Verb == cluster.Freeze && frozen || p.Verb == cluster.Unfreeze && !frozen
+}
+
 // try shows the confirmation page of an action: its expected result, with the reasons for each node. It
 // changes nothing.
 func (q *request) try() error {
 	p, _ := q.site.feed.now(q.Context())
 	service := q.FormValue("service")
+	if guests := q.Form["guest"]; len(guests) > 0 {
+		q.notice = "Left out, because the cluster does not manage them: " + cluster.Abbreviate(guests) + "."
+	}
 	if len(q.Form["service"]) > 1 {
 		return q.trySeveral(p)
 	}
@@ -114,6 +145,9 @@ func (q *request) try() error {
 	if cost := p.Status.MaintenanceCost(); w.Verb == cluster.MaintenanceOn && cost != "" && answer.DryRun != nil {
 		answer.DryRun.Warnings = append(answer.DryRun.Warnings, cost)
 	}
+	if w.stops() && answer.DryRun != nil {
+		answer.DryRun.Warnings = append(answer.DryRun.Warnings, q.deadlines(p, []string{w.Service}, true)...)
+	}
 	return q.show("try", w.Title(), false, p, preview{w, answer})
 }
 
@@ -130,6 +164,8 @@ func (q *request) act() error {
 	return q.begin(w.What, w.Next, func(ctx context.Context, c *wire.Client) (outcome, error) { return w.run(ctx, c, p) })
 }
 
+const destroyedText = "Done, but not every guest has shut down by itself"
+
 func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, error) {
 	answer, err := c.Act(ctx, w.Action)
 	if err != nil {
@@ -138,6 +174,9 @@ func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, er
 	end := outcome{failed: answer.Result.ExitStatus() != 0, text: answer.Result.String()}
 	if answer.Problem != "" {
 		end.lines = strings.Split(answer.Problem, "\n")
+	}
+	if answer.Destroyed && !end.failed {
+		end.harmed, end.text = true, destroyedText
 	}
 	if answer.Owner != 0 && !end.failed && !w.Verb.ControlsGuest() {
 		end.text += ", now running on " + p.NodeName(answer.Owner)

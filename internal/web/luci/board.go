@@ -90,7 +90,7 @@ func hasWords(words []string, fields ...any) bool {
 func (p picture) board(filter string, suits func() map[string][]cluster.Candidate) board {
 	b := board{picture: p, Columns: p.columns(), Filter: filter}
 	words := strings.Fields(strings.ToLower(filter))
-	rows := slices.DeleteFunc(p.rows(func(cluster.Service) bool { return true }), func(r row) bool { return !hasWords(words, r.Name, r.State, r.Flags, r.Node) })
+	rows := slices.DeleteFunc(p.rows(func(cluster.Service) bool { return true }), func(r row) bool { return !hasWords(words, r.Name, r.Label, r.Flags, r.Node) })
 	slices.SortStableFunc(rows, troubleFirst)
 	common := ""
 	if len(b.Columns) > 0 {
@@ -98,7 +98,7 @@ func (p picture) board(filter string, suits func() map[string][]cluster.Candidat
 	}
 	b.Cells = len(b.Columns) <= maxColumns && len(rows) <= maxLines
 	var candidates map[string][]cluster.Candidate
-	if b.Cells {
+	if b.Cells && !p.Blind {
 		candidates = suits()
 	}
 	for _, r := range rows {
@@ -153,12 +153,12 @@ func (p picture) columns() []column {
 		}
 		c := column{Member: m, Class: "good", Label: "online", Running: running[m.ID], Waiting: blocked[m.Name]}
 		switch {
-		case p.Status.AwaitsFencing(m.ID):
-			c.Class, c.Label, c.Fenced = "bad", "fencing", true
 		case p.stopped() && m.Local:
 			c.Class, c.Label = "off", "stopped"
-		case p.stopped():
-			c.Class, c.Label = "off", "unknown"
+		case p.stopped() || p.Blind:
+			c.Class, c.Label = "off", unknown
+		case p.Status.AwaitsFencing(m.ID):
+			c.Class, c.Label, c.Fenced = "bad", "fencing", true
 		case p.stopping && !m.Online:
 			c.Class, c.Label = "off", "offline"
 		case p.stopping && !m.Manager:

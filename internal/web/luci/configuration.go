@@ -80,7 +80,7 @@ func (q *request) configuration() error {
 	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
 	defer cancel()
 	versions, _ := q.site.feed.cmand.ConfigHistory(ctx) // after an error, no rollback is offered
-	past, _ := q.past("")
+	past, _ := q.past()
 	for _, v := range slices.Backward(versions) {
 		for i, change := range v.Changes {
 			v.Changes[i] = secrets(change)
@@ -95,6 +95,14 @@ type texts struct {
 	Text     string // the draft's XML with passwords masked, or what the user has typed
 	Seen     string // see origin.seen
 	Problems []string
+}
+
+// LineNumbers numbers the lines of the text, and spare ones, so that the text never scrolls apart from its numbers.
+func (t texts) LineNumbers() (all []int) {
+	for i := range strings.Count(t.Text, "\n") + 100 {
+		all = append(all, i+1)
+	}
+	return all
 }
 
 // text shows the draft in the XML editor.

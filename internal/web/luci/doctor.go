@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"fangnetz/internal/admin/doctor"
@@ -43,6 +44,17 @@ func (q *request) doctor() error {
 	return q.show("doctor", "Doctor", false, p, found)
 }
 
+// forSeveralNodes adapts the texts that were written for one node to the rows that list several.
+func forSeveralNodes(found []cluster.Finding) []cluster.Finding {
+	each := strings.NewReplacer("this node", "each listed node", "This node", "Each listed node")
+	for i, f := range found {
+		if strings.Contains(f.Node, ", ") {
+			found[i].Text, found[i].Action = each.Replace(f.Text), each.Replace(f.Action)
+		}
+	}
+	return found
+}
+
 // examine runs the doctor's checks on all nodes, as cmand doctor does.
 func (q *request) examine() error {
 	one := q.session
@@ -66,7 +78,7 @@ func (q *request) examine() error {
 			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: n.Node, Check: "cmand", Text: "cannot check this node: " + n.Problem})
 		}
 		facts, _ := c.Facts(ctx) // an error becomes an alarm
-		found = doctor.Merge(doctor.WithAlarms(found, facts))
+		found = forSeveralNodes(doctor.Merge(doctor.WithAlarms(found, facts)))
 		one.mu.Lock()
 		defer one.mu.Unlock()
 		one.examined = examination{time.Now(), found, old}

@@ -170,7 +170,11 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 		r.Changes = append(r.Changes, consequence{c, effect(c), c.Interrupts(p.Status.Service(c.Service))})
 	}
 	if len(r.Changes) == 0 {
-		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: "formatting changed only"}}}
+		text := "formatting changed only"
+		if len(faults) != len(old) {
+			text = "only entries that the cluster ignores have changed"
+		}
+		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: text}}}
 	}
 	r.Starts = p.starts(config)
 	r.Errors = append(faults.Since(old), next.Beside(before, nil, nil)...).Blocking()
@@ -233,7 +237,7 @@ func (q *request) push() error {
 			one.mu.Lock()
 			defer one.mu.Unlock()
 			one.draft.failures, one.draft.failedAs = tried.Problems, r.Seen
-			return outcome{true, "refused, because the result would not work. Correct your draft, or review it again to accept that.", tried.Problems}, nil
+			return outcome{failed: true, text: "refused, because the result would not work. Correct your draft, or review it again to accept that.", lines: tried.Problems}, nil
 		}
 		answer, err := c.UpdateFrom(ctx, strconv.Itoa(r.Base), "cluster.conf", r.text)
 		if err != nil {

@@ -2,7 +2,9 @@ package luci
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -113,12 +115,12 @@ func attributeSummary(e conf.Element, secrets redactor) string {
 }
 
 // edit applies a change to the origin of the submitted form, and merges the result into the draft.
-func (q *request) edit(change func(root conf.Element) error) error {
+func (q *request) edit(change func(*conf.Editor) error) error {
 	d, o, e, err := q.editor()
 	if err != nil {
 		return err
 	}
-	if err := change(e.Root()); err != nil {
+	if err := change(e); err != nil {
 		return err
 	}
 	return q.apply(d, o, e.Bytes())
@@ -160,6 +162,7 @@ type form struct {
 	Seen        string     // see origin.seen
 	Typed       url.Values // the submitted form, if it is shown again
 	Problem     error      // why it is
+	OtherWrong  string     // why the freely named attribute was refused
 }
 
 // element shows the form for editing an existing element or adding a new one.
@@ -177,6 +180,8 @@ func (q *request) showElement(why error) error {
 	if err != nil && strings.ContainsAny(f.At, "=,") {
 		return err
 	}
+	wrong, _ := errors.AsType[fieldErrors](why)
+	f.OtherWrong = wrong[strings.TrimSpace(q.PostFormValue("other"))]
 	var attrs []conf.Attr
 	secrets := redactorOf(d.before, d.text, o.text)
 	known := &q.site.agents
@@ -214,6 +219,7 @@ func (q *request) showElement(why error) error {
 			one.Was = one.Value
 		}
 		one.keep(q.PostForm)
+		one.Wrong = wrong[one.Name]
 		switch {
 		case f.Choose && one.Name != "agent" && one.Name != "name":
 		case one.Main || one.Set:
@@ -261,34 +267,45 @@ func proposed(root conf.Element, tag string, given url.Values) (attrs []conf.Att
 // fields that the user edited are changed.
 func (q *request) save() error {
 	at, tag, in := q.PostFormValue("at"), q.PostFormValue("new"), q.PostFormValue("in")
-	next := ""
-	err := q.edit(func(root conf.Element) error {
-		e, err := reach(root, at)
+	var path string // of the element after the change
+	err := q.edit(func(editor *conf.Editor) error {
+		above := at[:max(0, strings.LastIndex(at, "/"))]
+		if tag != "" {
+			above = strings.TrimSuffix(at+"/"+in, "/")
+		}
+		parent, err := reach(editor.Root(), above)
 		if err != nil {
 			return err
 		}
-		above := at
-		if tag != "" {
-			if !conf.ValidName(tag) || in != "" && !conf.ValidName(in) {
-				return problem{http.StatusBadRequest, fmt.Sprintf("%q is not a valid element name.", tag)}
-			}
-			if in != "" {
-				above += "/" + in
-				if e, err = reach(root, above); err != nil {
-					return err
-				}
-			}
-			parent := e
-			e = e.Add(tag)
-			defer func() { next = elementPath(parent, above, e) }()
+		var e conf.Element
+		switch {
+		case tag == "":
+			e, err = reach(editor.Root(), at)
+		case conf.ValidName(tag) && (in == "" || conf.ValidName(in)):
+			e = parent.AddLine(tag)
+		default:
+			err = problem{http.StatusBadRequest, fmt.Sprintf("%q is not a valid element name.", tag)}
 		}
-		return q.fill(e)
+		if err != nil {
+			return err
+		}
+		keys, wrong := q.fill(e)
+		if e != parent {
+			path = elementPath(parent, above, e)
+		}
+		ignored, err := q.ignored(editor.Bytes(), path, keys)
+		maps.Copy(wrong, ignored)
+		if len(wrong) > 0 {
+			return wrong
+		}
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	if next == "" {
-		next = q.PostFormValue("above")
+	next := q.PostFormValue("above")
+	if tag != "" {
+		next = path
 	}
 	// Return to the overview unless a new element was added that can have children.
 	if next == "" || tag == "vm" || len(q.site.agents.additions(q.Context(), tag)) == 0 {
@@ -308,7 +325,7 @@ func reach(root conf.Element, path string) (conf.Element, error) {
 		case err == nil:
 			e = next
 		case conf.ValidName(step):
-			e = e.Add(step)
+			e = e.AddLine(step)
 		default:
 			return e, err
 		}
@@ -316,42 +333,43 @@ func reach(root conf.Element, path string) (conf.Element, error) {
 	return e, nil
 }
 
-// fill applies the edited form fields to an element. A cleared field removes the attribute, but an empty
-// password field leaves the password unchanged.
-func (q *request) fill(e conf.Element) error {
-	set := func(key, value string) error {
-		if !conf.ValidName(key) || !conf.ValidValue(value) {
-			return problem{http.StatusBadRequest, fmt.Sprintf("The name or the value of attribute %q is not valid in cluster.conf.", key)}
+// fill applies the edited form fields to an element, and returns the attributes that it has set and the invalid ones.
+// A cleared field removes the attribute, but an empty password field leaves the password unchanged.
+func (q *request) fill(e conf.Element) (keys []string, invalid fieldErrors) {
+	invalid = fieldErrors{}
+	set := func(key, value string) {
+		switch {
+		case !conf.ValidName(key):
+			invalid[key] = fmt.Sprintf("%q is not a valid attribute name: expected letters, digits, _, . or -", key)
+		case !conf.ValidValue(value):
+			invalid[key] = "the value contains a character that XML does not allow"
+		default:
+			e.Set(key, value)
+			keys = append(keys, key)
 		}
-		e.Set(key, value)
-		return nil
 	}
 	for _, name := range q.PostForm["field"] {
-		value, was := q.PostFormValue("is."+name), q.PostFormValue("was."+name)
-		var err error
-		switch {
+		switch value := q.PostFormValue("is." + name); {
 		case q.PostFormValue("drop."+name) != "":
 			e.Unset(name)
-		case value == was:
+		case value == q.PostFormValue("was."+name):
 		case value == "":
 			e.Unset(name)
 		default:
-			err = set(name, value)
-		}
-		if err != nil {
-			return err
+			set(name, value)
 		}
 	}
 	if key := strings.TrimSpace(q.PostFormValue("other")); key != "" {
-		return set(key, q.PostFormValue("other value"))
+		set(key, q.PostFormValue("other value"))
 	}
-	return nil
+	return keys, invalid
 }
 
 // remove deletes an element from the draft.
 func (q *request) remove() error {
 	at := q.PostFormValue("at")
-	err := q.edit(func(root conf.Element) error {
+	err := q.edit(func(editor *conf.Editor) error {
+		root := editor.Root()
 		e, err := find(root, at)
 		if err != nil {
 			return err

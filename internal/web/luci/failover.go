@@ -43,7 +43,19 @@ func (f *feed) readFailovers(ctx context.Context) {
 func (p picture) failoverBanner(f failover) banner {
 	style := hardstop.Style{Clock: clock, List: cluster.Abbreviate,
 		Node: func(id cluster.NodeID) string { return p.shortNames([]string{p.NodeName(id)}) }}
-	b := banner{Text: f.Text(style), Lines: f.Outcomes(style), Action: f.Advice(), Link: "/history", More: "History"}
+	settled := failover{Cause: f.Cause}
+	var starting []string
+	for _, stop := range f.Stops {
+		if state := p.Status.Service(stop.Service).State; stop.RestartedOn == 0 && (state == cluster.Starting || state == cluster.Recovering) {
+			starting = append(starting, stop.Service)
+		} else {
+			settled.Stops = append(settled.Stops, stop)
+		}
+	}
+	b := banner{Text: f.Text(style), Lines: settled.Outcomes(style), Action: f.Advice(), Link: "/history", More: "History"}
+	if len(starting) > 0 {
+		b.Lines = append(b.Lines, "Starting: "+cluster.Abbreviate(starting)+".")
+	}
 	if services := hardstop.Services(f.Stops); !f.OfHost() && len(services) == 1 {
 		b.subject = services[0]
 	} else if nodes := f.Nodes(); len(nodes) == 1 {

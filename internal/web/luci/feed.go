@@ -34,6 +34,7 @@ type feed struct {
 	usage      measurement
 	noDisplay  map[string]bool // by service; replaced, never modified
 	arrivals   arrivals        // replaced, never modified
+	stopBegan  time.Time       // time of the last status before the planned stop
 	stopping   bool            // a planned stop of the cluster has begun; see feed.followStop
 	exited     bool            // the event stream has ended, and cmand has not answered since
 
@@ -122,7 +123,9 @@ type picture struct {
 	err      error
 	Seen     uint64 // value of feed.changes at the time of the snapshot
 
+	Blind            bool // cmand is gone or does not answer, so the status is not the present one
 	stopping, exited bool // see the fields of feed
+	stopBegan        time.Time
 	arrivals         arrivals
 	failovers        []failover
 	noReport         string
@@ -140,8 +143,9 @@ func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 	for {
 		f.mu.Lock()
 		p, changed := picture{Event: f.latest, received: f.received, err: f.err, Seen: f.changes, Protection: f.protection,
-			stopping: f.stopping, exited: f.exited, arrivals: f.arrivals, failovers: f.failovers, noReport: f.noReport, noDisplay: f.noDisplay}, f.changed
+			stopBegan: f.stopBegan, stopping: f.stopping, exited: f.exited, arrivals: f.arrivals, failovers: f.failovers, noReport: f.noReport, noDisplay: f.noDisplay}, f.changed
 		f.mu.Unlock()
+		p.Blind = p.Left || !p.responding(time.Now())
 		if !p.received.IsZero() || p.err != nil || ctx.Err() != nil {
 			return p, changed
 		}

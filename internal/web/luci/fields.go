@@ -27,8 +27,10 @@ type field struct {
 	Set         bool     // the attribute is present
 	Main        bool     // shown among the main fields, not the rarely used ones
 	Required    bool
-	Was         string // the value that counts as no change
-	Drop        bool   // the user wants to remove the secret
+	Was         string    // the value that counts as no change
+	Drop        bool      // the user wants to remove the secret
+	Wrong       string    // why the value was refused
+	agentKind   conf.Kind // the type in the metadata of a fence agent
 }
 
 // keep fills the field with what the user has submitted, if anything.
@@ -207,8 +209,11 @@ func (a *agents) ofFenceAgent(ctx context.Context, agent string, value func(stri
 			continue
 		}
 		f := field{Name: p.Name, Meaning: p.About, Default: p.Default, Main: strings.Contains(common, " "+p.Name+" ")}
-		if p.Type == "boolean" {
+		switch {
+		case p.Type == "boolean":
 			f.Choices = []string{"1", "0"}
+		case p.Name != "action": // the metadata do not list all actions there
+			f.agentKind = conf.KindOf(p.Type, p.Options)
 		}
 		all = append(all, f)
 	}

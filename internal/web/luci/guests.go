@@ -64,7 +64,7 @@ func (p picture) guestLines() (lines []guestLine) {
 		short[c.Name] = c.Short
 	}
 	for _, r := range p.rows(func(s cluster.Service) bool { return len(s.Domains()) > 0 }) {
-		g := guestLine{ID: r.Name, Name: strings.Join(r.Domains(), ", "), Service: r.Name, State: r.State.String(), Class: r.Class,
+		g := guestLine{ID: r.Name, Name: strings.Join(r.Domains(), ", "), Service: r.Name, State: r.Label, Class: r.Class,
 			Use: p.UseOf(r.Service), Migration: r.Migration, IsVM: r.IsVM(), HasConsole: r.IsVM() && r.Runs && !p.noDisplay[r.Name]}
 		notes := r.Flags.Names()
 		if r.Runs {
@@ -95,7 +95,10 @@ func (p picture) guestLines() (lines []guestLine) {
 	for _, u := range p.unmanaged(p.Status.ManagedDomains()) {
 		g := guestLine{ID: fmt.Sprintf("%s@%d", u.Name, u.NodeID), Name: u.Name, State: "shut off", Class: "off", Node: short[u.Node], Note: "unmanaged",
 			Use: p.guestUse(u.NodeID, u.Size, u.Name)}
-		if u.Running {
+		switch {
+		case p.Blind:
+			g.State = unknown
+		case u.Running:
 			g.State, g.Class = "running", "busy"
 		}
 		lines = append(lines, g)
@@ -109,11 +112,11 @@ func (p picture) guestLines() (lines []guestLine) {
 func (q *request) protect() error {
 	p, _ := q.site.feed.now(q.Context())
 	unmanaged := p.unmanaged(p.Status.ManagedDomains())
-	err := q.edit(func(root conf.Element) error {
+	err := q.edit(func(editor *conf.Editor) error {
 		if len(q.PostForm["guest"]) == 0 {
 			return problem{http.StatusBadRequest, "Select at least one unmanaged guest."}
 		}
-		rm, err := reach(root, "rm")
+		rm, err := reach(editor.Root(), "rm")
 		if err != nil {
 			return err
 		}
@@ -128,7 +131,7 @@ func (q *request) protect() error {
 			if _, drafted := rm.Find("vm", "name", name); drafted {
 				continue
 			}
-			if vm := rm.Add("vm", conf.Attr{Key: "name", Value: name}); !found[0].Running {
+			if vm := rm.AddLine("vm", conf.Attr{Key: "name", Value: name}); !found[0].Running {
 				vm.Set("autostart", "0")
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +27,7 @@ var pageFiles embed.FS
 // pages holds the templates of all pages.
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "left": left, "word": displayName, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
-	"once": rand.Text, "fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
+	"once": rand.Text, "zoned": zoned, "fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
 }).ParseFS(pageFiles, "pages/*.html"))
 
 // request is an HTTP request of a logged-in user.
@@ -35,7 +36,8 @@ type request struct {
 	site    *site
 	session *session
 	w       http.ResponseWriter
-	code    int // HTTP status of the page; 0 means OK
+	notice  string // shown above the content of the page
+	code    int    // HTTP status of the page; 0 means OK
 }
 
 // view is the data of the layout that surrounds each page.
@@ -124,6 +126,9 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	if name != "status" {
 		v.Banners = bannersOf(v.Banners, title)
+	}
+	if q.notice != "" {
+		v.Banners = append(v.Banners, banner{Text: q.notice})
 	}
 	v.foldPast()
 	if name == "status" {
@@ -222,15 +227,22 @@ func link(path string, pairs ...string) string {
 	return path + "?" + query.Encode()
 }
 
-// clock formats a time in this host's time zone. It omits the date if that is today.
+// clock formats a time with this host's time zone. It omits the date if that is today.
 func clock(t time.Time) string {
 	if t.Unix() <= 0 {
 		return "–"
 	}
 	if now := time.Now(); t.Format(time.DateOnly) == now.Format(time.DateOnly) {
-		return t.Format(time.TimeOnly)
+		return t.Format(time.TimeOnly + " MST")
 	}
-	return t.Format(time.DateTime)
+	return t.Format(time.DateTime + " MST")
+}
+
+var bareTime = regexp.MustCompile(`(\s\d\d:\d\d:\d\d)([,.;)]|\s[a-z(]|$)`)
+
+// zoned adds this host's time zone to the times in a text that was written for a terminal.
+func zoned(text string) string {
+	return bareTime.ReplaceAllString(text, "$1 "+time.Now().Format("MST")+"$2")
 }
 
 // count formats a number with a noun in the singular or plural.

@@ -71,9 +71,9 @@ func (q *request) resources(ctx context.Context, r row) ([]resourceRow, error) {
 		failed = append(failed, r.Failure.Resource)
 	}
 	if r.State == cluster.Failed || r.Waits != "" {
-		return resourceRows(service, "unknown", "busy", failed), nil
+		return resourceRows(service, unknown, "busy", failed), nil
 	}
-	return resourceRows(service, r.State.String(), r.Class, failed), nil
+	return resourceRows(service, r.Label, r.Class, failed), nil
 }
 
 // resourceRows returns a row for each child of an element. Each row gets the given state, unless its resource

@@ -9,6 +9,9 @@ import (
 // followStop updates feed.stopping from a new status. Manager.Stopping ends with the quorum, so the feed remembers
 // it until the cluster is quorate again or another cmand answers. The caller must hold f.mu.
 func (f *feed) followStop(st cluster.Status) {
+	if !f.stopping {
+		f.stopBegan = f.received
+	}
 	if st.Quorate || f.exited {
 		f.stopping = st.Manager.Stopping
 	}
@@ -45,6 +48,11 @@ func (p picture) plannedStopBanner() banner {
 		b.Text += "too few nodes remain for quorum, so no service can start. Start cmand on the other nodes."
 	default:
 		b.Text += cluster.StoppingNotice + "."
+	}
+	for _, e := range p.PowerOffs {
+		if e.Ended >= p.stopBegan.UnixMilli() {
+			b.Lines = append(b.Lines, e.Service+" was destroyed by a "+e.Reason+".")
+		}
 	}
 	if len(active) > 0 {
 		b.Text += " Still active: " + cluster.Abbreviate(active) + "."

@@ -73,15 +73,21 @@ func (q *request) trySeveral(p picture) error {
 	}
 	page := struct {
 		action
-		Previews []preview
-		Confirm  string // label of the button; empty if no action is possible
+		Previews  []preview
+		Confirm   string // label of the button; empty if no action is possible
+		Deadlines []string
 	}{action: b.what(len(b))}
-	possible := 0
+	var affected []string
 	for i, answer := range answers {
-		if page.Previews = append(page.Previews, preview{b[i], answer}); page.Previews[i].Possible() {
-			possible++
-			page.Confirm = b.what(possible).Title()
+		one := preview{b[i], answer}
+		page.Previews = append(page.Previews, one)
+		if one.Possible() && !one.Needless(p.Status.Service(one.Service)) {
+			affected = append(affected, one.Service)
+			page.Confirm = b.what(len(affected)).Title()
 		}
+	}
+	if page.stops() {
+		page.Deadlines = q.deadlines(p, affected, true)
 	}
 	return q.show("try several", page.Title(), false, p, page)
 }
@@ -93,14 +99,19 @@ func (q *request) actOnSeveral(p picture) error {
 		return err
 	}
 	return q.begin(b.what(len(b)).What, "/vms", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		all := outcome{text: cluster.Success.String()}
 		for i, w := range b {
 			end, err := w.run(ctx, c, p)
 			if err != nil {
 				end = outcome{failed: true, text: explain(err)}
 			}
+			if end.harmed {
+				all = outcome{harmed: true, text: destroyedText, lines: append(all.lines, end.lines...)}
+			}
 			if !end.failed {
 				continue
 			}
+			end.lines = append(all.lines, end.lines...)
 			var rest []string
 			for _, skipped := range b[i+1:] {
 				rest = append(rest, skipped.Service)
@@ -111,6 +122,6 @@ func (q *request) actOnSeveral(p picture) error {
 			end.text = fmt.Sprintf("%d of %d done. %s: %s", i, len(b), w.Service, end.text)
 			return end, nil
 		}
-		return outcome{text: cluster.Success.String()}, nil
+		return all, nil
 	})
 }

@@ -14,6 +14,7 @@ import (
 // row is a service in a table.
 type row struct {
 	cluster.Service
+	Label     string // the state, or "unknown"
 	Node      string // the owner, or else the last owner
 	Runs      bool   // true if the field Node is the current owner
 	Class     string // CSS class: good, busy, off or bad
@@ -29,7 +30,7 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 		if !want(s) {
 			continue
 		}
-		r := row{Service: s, Node: p.NodeName(s.Owner), Runs: s.Owner != 0, Class: "busy", Migration: p.migration(s.Name), Waits: p.waitsFor(s), Since: p.since(s)}
+		r := row{Service: s, Label: s.State.String(), Node: p.NodeName(s.Owner), Runs: s.Owner != 0, Class: "busy", Migration: p.migration(s.Name), Waits: p.waitsFor(s), Since: p.since(s)}
 		if !r.Runs {
 			r.Node = p.NodeName(s.LastOwner)
 		}
@@ -47,10 +48,16 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 		if len(s.DuplicateOn) > 1 || outOfService {
 			r.Class = "bad"
 		}
+		if p.Blind || s.State == cluster.Uninitialized && !p.Status.Quorate {
+			r = row{Service: cluster.Service{Name: s.Name, State: cluster.Uninitialized, VMs: s.VMs, Size: s.Size}, Label: unknown, Node: r.Node, Class: "off"}
+		}
 		all = append(all, r)
 	}
 	return all
 }
+
+// unknown stands for a state that luci cannot know.
+const unknown = "unknown"
 
 // GuestNote returns what the RHCS state does not show about a guest, or "".
 func (r row) GuestNote() string {
@@ -91,8 +98,8 @@ func (q *request) service() error {
 	if err != nil {
 		return err
 	}
-	all, err := q.past("")
-	own := slices.DeleteFunc(slices.Clone(all), func(e cluster.Entry) bool { return e.Service != s.Name })
+	all, err := q.past()
+	own := slices.DeleteFunc(slices.Clone(all), func(e cluster.Entry) bool { return e.Service != s.Name && !isGap(e) })
 	p.arrivals = p.arrivals.with(own)
 	r := p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0]
 	found := q.parts(r)
@@ -107,7 +114,7 @@ func (q *request) service() error {
 		Silent      bool   // the history is unavailable
 		Why         string // reason for the current placement
 		ElementPath string // path of the service's element in cluster.conf
-	}{r, found, offered(s), r.IsVM() && !found.NoDisplay && q.offersConsole(), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
+	}{r, found, offered(r.Service), r.IsVM() && !found.NoDisplay && q.offersConsole(), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), serviceAt(s.Name)})
 }
 
@@ -146,7 +153,7 @@ func (q *request) node() error {
 			gone.Add("up", c.Name)
 		}
 	}
-	past, _ := q.past("")
+	past, _ := q.past()
 	p.arrivals = p.arrivals.with(past)
 	return q.show("node", m.Name, true, p, struct {
 		column
@@ -160,20 +167,26 @@ func (q *request) node() error {
 		OldCode     oldCode
 	}{columns[slices.IndexFunc(columns, func(c column) bool { return c.ID == m.ID })], voter, err != nil, p.rows(func(s cluster.Service) bool { return s.Owner == m.ID }),
 		p.rows(func(s cluster.Service) bool { return s.LastOwner == m.ID && p.waitsFor(s) != "" }),
-		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name),
+		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID && !isGap(e) }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name),
 		q.oldCodeOn(m.Name)})
 }
 
-// past returns the history of a service, oldest first. An empty service means the whole history.
-func (q *request) past(service string) ([]cluster.Entry, error) {
+// past returns the history with its gaps, oldest first.
+func (q *request) past() ([]cluster.Entry, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
 	defer cancel()
-	return q.site.feed.cmand.History(ctx, service)
+	past, err := q.site.feed.cmand.History(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	votes, err := q.site.feed.cmand.Membership(ctx)
+	return withGaps(past, votes), err
 }
 
 // latest returns the last n entries, newest first.
 func latest(past []cluster.Entry, n int) []cluster.Entry {
-	past = slices.Clone(past[max(0, len(past)-n):])
+	past = slices.CompactFunc(slices.Clone(past), func(a, b cluster.Entry) bool { return isGap(a) && isGap(b) })
+	past = past[max(0, len(past)-n):]
 	slices.Reverse(past)
 	return past
 }
@@ -193,12 +206,13 @@ func (q *request) history() error {
 		}
 		id = m.ID
 	}
-	past, err := q.past("")
+	past, err := q.past()
 	if err != nil {
 		return problem{http.StatusBadGateway, explain(err)}
 	}
 	entries := slices.DeleteFunc(slices.Clone(past), func(e cluster.Entry) bool {
-		return service != "" && e.Service != service || id != 0 && e.From != id && e.To != id
+		ofOthers := service != "" && e.Service != service || id != 0 && e.From != id && e.To != id
+		return ofOthers && !isGap(e)
 	})
 	entries = latest(entries, historyLength)
 	return q.show("history", "History", false, p, struct {
@@ -218,11 +232,11 @@ func (q *request) tasks() error {
 // fencing shows the nodes that wait to be fenced, and the past fence attempts.
 func (q *request) fencing() error {
 	p, _ := q.site.feed.now(q.Context())
-	past, err := q.past("")
+	past, err := q.past()
 	return q.show("fencing", "Fencing", true, p, struct {
 		Past   []cluster.Entry
 		Silent bool
-	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != cluster.EntryFence }), 50), err != nil})
+	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != cluster.EntryFence && !isGap(e) }), 50), err != nil})
 }
 
 // At formats a Unix time in milliseconds, such as the end of a fence attempt.

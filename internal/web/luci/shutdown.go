@@ -3,6 +3,8 @@ package luci
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -36,6 +39,9 @@ func (q *request) shutdownGuide() error {
 		st.Services = slices.DeleteFunc(slices.Clone(st.Services), func(s cluster.Service) bool { return s.Flags&cluster.Frozen == 0 })
 	}
 	notices := strings.FieldsFunc(st.StopAllNotice(), func(r rune) bool { return r == '\n' })
+	if !stopped {
+		notices = append(notices, q.deadlines(p, p.stillActive(), false)...)
+	}
 	return q.show("shutdown", "Shut down the cluster", true, p, struct {
 		Notices  []string
 		Obstacle string
@@ -45,6 +51,44 @@ func (q *request) shutdownGuide() error {
 		Failed   []row
 	}{notices, p.shutdownObstacle(), stopping, stopped,
 		p.rows(func(s cluster.Service) bool { return s.Owner != 0 }), p.rows(func(s cluster.Service) bool { return s.State == cluster.Failed })})
+}
+
+// deadlines says when a stop destroys the running guests among some services. `patient` is true if the stop waits
+// for a guest that still writes.
+func (q *request) deadlines(p picture, services []string, patient bool) (sentences []string) {
+	ctx, cancel := context.WithTimeout(q.Context(), statusTimeout)
+	defer cancel()
+	outline, _ := q.site.feed.cmand.Outline(ctx) // after an error, the deadlines are unknown
+	config := &conf.Config{}
+	if doc, err := conf.Parse("cluster.conf", []byte(outline)); err == nil {
+		config, _ = doc.Config()
+	}
+	guests := map[string][]string{} // by sentence
+	for _, name := range services {
+		if s := p.Status.Service(name); s.Owner == 0 || len(s.Domains()) == 0 {
+			continue
+		}
+		text := "A guest that outlasts its stop timeout is destroyed"
+		if svc := config.Service(name); svc != nil && svc.VM != nil {
+			text = deadline(svc.VM, patient)
+		}
+		guests[text] = append(guests[text], name)
+	}
+	for _, text := range slices.Sorted(maps.Keys(guests)) {
+		sentences = append(sentences, text+": "+cluster.Abbreviate(guests[text])+".")
+	}
+	return sentences
+}
+
+func deadline(vm *conf.VM, patient bool) string {
+	text := fmt.Sprintf("A guest that has not shut down after %.0f s ", vm.StopTimeout.Seconds())
+	if patient && !vm.StopTimeoutSet {
+		text += "without a write to its disks "
+	}
+	if vm.NoKill {
+		return text + "keeps running, and its stop fails"
+	}
+	return text + "is destroyed"
 }
 
 // shutdownObstacle returns the reason why a single request cannot stop all nodes, or "" if it can.

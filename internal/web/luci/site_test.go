@@ -134,6 +134,9 @@ func (f *fake) Act(_ context.Context, a wire.Action) (wire.Answer, error) {
 			Candidates: []cluster.Candidate{{Node: 2, Score: "best", Reason: name("preferred")}}}}, nil
 	}
 	f.do(string(a.Verb), a.Service, a.Target)
+	if strings.Contains(a.Service, "stubborn") {
+		return wire.Answer{Destroyed: true, Problem: a.Service + " was destroyed by a forced power-off"}, nil
+	}
 	return wire.Answer{Owner: a.Target, Problem: name("done so")}, nil
 }
 

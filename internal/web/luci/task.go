@@ -32,6 +32,7 @@ type outcome struct {
 	failed bool
 	text   string
 	lines  []string
+	harmed bool // it has succeeded, but has destroyed a guest
 }
 
 // begin starts a task that calls `do` with the user's cmand client. The browser is then redirected to the URL
@@ -67,7 +68,7 @@ func (q *request) begin(what, next string, do func(context.Context, *wire.Client
 		}
 		log.Info("task finished", "failed", end.failed, "outcome", end.text)
 		one.mu.Lock()
-		t.Ended, t.Failed, t.Outcome, t.Lines = q.site.now(), end.failed, end.text, end.lines
+		t.Ended, t.Failed, t.Outcome, t.Lines = q.site.now(), end.failed || end.harmed, end.text, end.lines
 		one.mu.Unlock()
 		q.site.feed.set(func() {}) // makes the open pages reload
 	})

@@ -99,8 +99,13 @@ element("typing").onsubmit = event => {
   const input = event.target.querySelector("input"), text = input.value, connection = rfb;
   input.value = "";
   typed = typed.then(async () => {
-    for (const character of text) {
-      if (rfb !== connection) return; // the rest of a password must not go to another prompt
+    element("cut").hidden = true;
+    for (const [count, character] of [...text].entries()) {
+      if (rfb !== connection) { // the rest of a password must not go to another prompt
+        element("cut").textContent = `The connection was interrupted after ${count} of ${text.length} characters. The rest was not typed.`;
+        element("cut").hidden = false;
+        return;
+      }
       const shift = /[A-Z~!@#$%^&*()_+{}|:"<>?]/.test(character) ? [Keys.XK_Shift_L] : [];
       press([...shift, character.charCodeAt(0)]);
       await sleep(40); // the guest's keyboard buffer is small
@@ -108,6 +113,15 @@ element("typing").onsubmit = event => {
     rfb?.focus();
   });
 };
+
+// noVNC takes every key, including Tab.
+element("screen").addEventListener("keydown", event => {
+  if (!(event.ctrlKey && event.altKey && event.shiftKey && ["Control", "Alt", "Shift"].includes(event.key))) return;
+  event.stopPropagation();
+  dispatchEvent(new Event("blur")); // noVNC then releases the pressed keys in the guest
+  if (document.fullscreenElement) document.exitFullscreen();
+  element("typing").querySelector("input").focus();
+}, true);
 
 element("fullscreen").hidden = !document.fullscreenEnabled;
 element("fullscreen").onclick = () => element("screen").requestFullscreen().then(() => rfb?.focus());
