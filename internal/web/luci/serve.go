@@ -32,6 +32,7 @@ func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 		if err != nil {
 			return err
 		}
+		defer ml.Close() // the server closes it only once it has begun to serve
 		ms := metrics.NewServer(wire.New(""))
 		defer ms.Close()
 		go func() { failed <- ms.Serve(newDoor(ml)) }()
