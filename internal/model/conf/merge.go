@@ -58,6 +58,9 @@ func (m *merger) element(base, mine, theirs *etree.Element) {
 		return
 	}
 	m.attributes(base, mine, theirs)
+	if own := layout(mine, base); !slices.Equal(own, layout(base, mine)) && !slices.Equal(own, layout(theirs, base)) {
+		m.conflict(mine, "another update changed it too, so your changes to its comments or to the order of its elements are not merged; repeat them")
+	}
 	for _, c := range mine.ChildElements() {
 		b, t := counterpart(base, mine, c), counterpart(theirs, mine, c)
 		switch {
@@ -83,6 +86,22 @@ func (m *merger) element(base, mine, theirs *etree.Element) {
 		}
 		theirs.RemoveChild(t)
 	}
+}
+
+// layout lists the comments of an element, and then those of its children that another version has too, each in order.
+func layout(e, other *etree.Element) []string {
+	var comments, children []string
+	for _, t := range e.Child {
+		switch t := t.(type) {
+		case *etree.Comment:
+			comments = append(comments, t.Data)
+		case *etree.Element:
+			if counterpart(other, e, t) != nil {
+				children = append(children, label(t))
+			}
+		}
+	}
+	return append(comments, children...)
 }
 
 func (m *merger) attributes(base, mine, theirs *etree.Element) {

@@ -25,6 +25,10 @@ func TestMerge(t *testing.T) {
 		"removed and changed":       {change(`<vm name="web" domain="x"/>`, ""), change(`domain="x"`, `domain="y"`), nil, "web", "vm web: another update changed it; your change removes it"},
 		"order and comments of one": {change(`<vm name="db"/><vm name="old"/>`, `<vm name="old"/><!-- why --><vm name="db"/>`), change(`"7"`, `"8"`, "ours", "theirs"),
 			[]string{`<vm name="old"/><!-- why --><vm name="db"/>`, "theirs"}, "", ""},
+		"order beside another change": {change(`<vm name="db"/><vm name="old"/>`, `<vm name="old"/><vm name="db"/>`), change(`domain="x"`, `domain="y"`), []string{`domain="y"`}, "",
+			"rm: another update changed it too, so your changes to its comments or to the order of its elements are not merged; repeat them"},
+		"a comment beside another change": {change(`<vm name="db"/>`, `<!-- why --><vm name="db"/>`), change(`domain="x"`, `domain="y"`), []string{`domain="y"`}, "",
+			"rm: another update changed it too, so your changes to its comments or to the order of its elements are not merged; repeat them"},
 		"nothing of mine": {base, change(`"7"`, `"9"`, `domain="x"`, `domain="y"`), []string{`"9"`, `domain="y"`}, "", ""},
 	} {
 		var three []*Editor
