@@ -81,7 +81,11 @@ func (m *Manager) finishLocateOnly(s *service) {
 		m.duplicateFound(s)
 		return
 	}
-	m.duplicateCleared(s)
+	// An online node that has not answered, for example because its cmand is restarting, may still run its copy.
+	unrefuted := filter(s.DuplicateOn, func(id cluster.NodeID) bool { return s.MayRun.Has(id) && m.node(id).Online })
+	if len(unrefuted) < 2 || m.protocol < featureReportedCopy {
+		m.duplicateCleared(s)
+	}
 	for _, id := range j.Unknown {
 		if s.MayRun.Has(id) {
 			m.askAgain(id)
