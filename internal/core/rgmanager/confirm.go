@@ -17,9 +17,14 @@ func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	v := &n.Victim
 	m.setNodeState(id, fenceClaimed)
 	m.endWait(id)
+	timedSinceLoss := v.Timed
 	m.timeDeadline(id)
 	if cause := m.mayOutlive(id); cause != "" {
-		m.beginWait(id, fencewait.Wait{Cause: cause, AfterLoss: m.outlive(id)})
+		w := fencewait.Wait{Cause: cause, AfterLoss: m.outlive(id)}
+		if v.Timed && !timedSinceLoss { // a new quorum had no audits yet
+			w.For = w.AfterLoss
+		}
+		m.beginWait(id, w)
 	}
 	if (v.Fabric || v.Watchdog) && n.Online {
 		m.do(Evict{On: v.By, Victim: id})
