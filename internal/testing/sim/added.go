@@ -212,3 +212,12 @@ func (s *Sim) addVM(at *host, name string) {
 		}
 	}
 }
+
+// shutDownUnmanaged imitates contrib/etc/guests, which shuts down the guests that cmand does not know before their host.
+func (h *host) shutDownUnmanaged(c *conf.Config) {
+	for _, name := range h.Names() {
+		if h.Runs[name].Manual && c.Service(name) == nil {
+			h.vanish(name, "shutdown")
+		}
+	}
+}

@@ -99,8 +99,12 @@ func (s *Sim) checkStopOrder(p *process, a rgmanager.Stop) {
 	}
 	independent := !isVM(a.Service) && m.Conf().Service(a.Service).Depend == "" && len(m.Conf().Service(a.Service).After) == 0
 	for _, name := range h.Names() {
-		follows := slices.Contains(m.Conf().Service(name).After, a.Service)
-		if m.Conf().Service(name).Depend == a.Service || follows || independent && isVM(name) {
+		other := m.Conf().Service(name)
+		if other == nil { // an unmanaged guest keeps running
+			continue
+		}
+		follows := slices.Contains(other.After, a.Service)
+		if other.Depend == a.Service || follows || independent && isVM(name) {
 			s.fail("I17", "node %d stops %s while it runs %s", h.ID, a.Service, name)
 		}
 	}

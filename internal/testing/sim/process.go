@@ -88,6 +88,7 @@ func (h *host) spawn() {
 	p.openRecords(&self)
 	p.core = local.NewCore(self, h.disk.conf, s.codec, s.time())
 	h.proc = p
+	s.noteActiveFile(h, h.disk.conf)
 	s.trace(h.ID, "cmand starts, wary %v", unclean)
 	if p.core.Conf().NodeByID(h.ID) == nil {
 		h.refuse("it is not a node of its cluster.conf")
@@ -349,6 +350,7 @@ func (p *process) end(err error) {
 	}
 	if h.shutdown {
 		defer h.off()
+		defer h.shutDownUnmanaged(p.core.Conf())
 	}
 	if errors.Is(err, local.ErrOverdue) { // VMs and ring are left running
 		h.kill()
