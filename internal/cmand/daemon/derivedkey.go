@@ -34,7 +34,8 @@ func (r *keyRotation) replaceDerivedKey(ctx context.Context) {
 			continue
 		}
 		// After a stop of all nodes, corosync may already use the pending key, which a change would overwrite.
-		if inUse, err := r.keyring.Keep(); !inUse && err == nil {
+		_, unkept := r.keyring.Keep()
+		if kept, _, err := r.keyring.Sums(); kept == "" && err == nil && unkept == nil { // the poll may have kept it first
 			r.changeKey(ctx, wire.Genkey{}, true) // it logs its result
 			pause = keyRetry
 		}
@@ -46,7 +47,8 @@ func (l *link) awaitKeyChange(ctx context.Context) {
 	changing := false
 	check := func() {
 		m := l.core.Manager()
-		changing = m != nil && m.Maintenance.Brief
+		ending := m != nil && m.Switch != nil && m.Switch.Request.Brief
+		changing = ending || m != nil && m.Maintenance.Brief
 	}
 	for end := time.Now().Add(keyWaitTime); l.query(ctx, check) && changing && time.Now().Before(end); {
 		time.Sleep(50 * time.Millisecond)
