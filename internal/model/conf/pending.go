@@ -66,10 +66,9 @@ func LostEdit(path string, active, next []byte) (text []byte, lost []Change) {
 	if edit.IsOlderThan(base) && !marker.Pending(text) {
 		return nil, nil
 	}
-	lost = Missing(base, edit, after)
+	missing, made := Missing(base, edit, after), Diff(base, after)
 	if marker.Pending(text) && slices.Contains(marker, "everywhere") { // its author may have continued it on another node
-		continued := Diff(base, after)
-		lost = slices.DeleteFunc(lost, func(c Change) bool { return slices.Contains(continued, c) })
+		return text, slices.DeleteFunc(missing, func(c Change) bool { return slices.Contains(made, c) })
 	}
-	return text, lost
+	return text, slices.DeleteFunc(Diff(base, edit), func(c Change) bool { return slices.Contains(made, c) && !slices.Contains(missing, c) })
 }
