@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/conf"
 )
 
@@ -56,24 +57,34 @@ func (d *Daemon) versionOf(ctx context.Context, base string) int {
 	if version, err := strconv.Atoi(base); err == nil {
 		return version
 	}
-	for _, version := range append([]int{0}, d.keptVersions()...) {
-		if kept, err := d.Config(ctx, version); err == nil && conf.Sum(kept.Text) == base {
+	for _, e := range append([]wire.ConfigEntry{{}}, d.keptEntries()...) { // version 0 is the active one
+		if kept, err := d.Config(ctx, e.Version); err == nil && conf.Sum(kept.Text) == base {
 			return kept.Version
 		}
 	}
 	return 0
 }
 
-// nearestVersion returns the newest of the configurations from which `next` differs least.
+// nearestVersion returns the newest of the configurations from which `next` differs least. While this node was offline,
+// a version can have had any part of the changes between two kept ones. The earlier one then stands for it.
 func (d *Daemon) nearestVersion(ctx context.Context, next, active *conf.Document) *conf.Document {
 	nearest, least := active, len(conf.Diff(active, next))
-	for _, version := range d.keptVersions() {
-		earlier := d.keptDocument(ctx, version)
+	var afterGap *conf.Document
+	for _, e := range d.keptEntries() {
+		earlier := d.keptDocument(ctx, e.Version)
 		if earlier == nil {
 			continue
 		}
-		if n := len(conf.Diff(earlier, next)); n < least {
+		n := len(conf.Diff(earlier, next))
+		if afterGap != nil {
+			n = min(n, len(conf.Diff(afterGap, next))-len(conf.Missing(earlier, afterGap, next)))
+		}
+		if n < least {
 			nearest, least = earlier, n
+		}
+		afterGap = nil
+		if e.Node == "" { // this node has not seen that update
+			afterGap = earlier
 		}
 	}
 	return nearest
@@ -92,13 +103,11 @@ func (d *Daemon) cameFrom(file string, after, active int) bool {
 	return file != "" && last == active
 }
 
-// keptVersions returns the versions in the history, the latest first.
-func (d *Daemon) keptVersions() (versions []int) {
+// keptEntries returns the history, the latest version first.
+func (d *Daemon) keptEntries() []wire.ConfigEntry {
 	entries, _ := configEntries(d.o.StateDir) // the update logs a damaged history
-	for _, e := range slices.Backward(entries) {
-		versions = append(versions, e.Version)
-	}
-	return versions
+	slices.Reverse(entries)
+	return entries
 }
 
 // keptDocument returns nil if the history lacks a version.

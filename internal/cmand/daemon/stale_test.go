@@ -57,6 +57,27 @@ func TestStaleUpdate(t *testing.T) {
 	}
 }
 
+// node3 has missed version 2, of which a copy is made. That copy resembles version 3 at least as much as version 1.
+func TestCopyOfAVersionThatTheNodeHasMissed(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		const second = `<vm name="a"/><vm name="off" autostart="0"/>`
+		c.World.Define("b", 1)
+		c.Node(3).Leave()
+		c.Pass(time.Minute)
+		for i, vms := range []string{second, second + `<vm name="b"/>`} {
+			if got, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(3, 2+i, vms))); err != nil || got.Problem != "" || got.Faults != nil {
+				t.Fatalf("version %d: %+v, %v", 2+i, got, err)
+			}
+		}
+		c.Start(3)
+		c.Pass(time.Minute)
+		got, err := c.Node(3).Update(t.Context(), "", "c", []byte(config(3, 4, second+`<vm name="mine" autostart="0"/>`)))
+		if err != nil || !strings.Contains(got.Problem, "would undo:\n  vm:b added\nRepeat") {
+			t.Errorf("the copy: %+v, %v", got, err)
+		}
+	})
+}
+
 func TestOneOfTwoUpdatesOnOneBase(t *testing.T) {
 	for gap := time.Duration(0); gap < 50*time.Millisecond; gap += 5 * time.Millisecond {
 		bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
