@@ -53,6 +53,7 @@ type rack struct {
 	mu      sync.Mutex
 	running map[string]bool
 	history []string // the active configuration comes last
+	bases   []string // that the updates have named
 	steps   []string
 }
 
@@ -297,9 +298,9 @@ func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
 
 func (r *rack) Objections(context.Context, []byte) ([]string, error) { return r.objections, nil }
 
-func (r *rack) Update(_ context.Context, _, _ string, text []byte) (wire.UpdateAnswer, error) {
+func (r *rack) Update(_ context.Context, base, _ string, text []byte) (wire.UpdateAnswer, error) {
 	err := r.step("update", func() {
-		r.history = append(r.history, string(text))
+		r.history, r.bases = append(r.history, string(text)), append(r.bases, base)
 		for name, running := range r.running {
 			if running {
 				os.WriteFile(name+"/cluster.conf", text, 0o600)

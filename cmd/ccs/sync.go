@@ -110,6 +110,9 @@ func (c *command) asked(ctx context.Context, nodes []string) []string {
 	if h, err := c.reach(ctx, c.hostName()); err == nil {
 		text, _ := h.read(ctx) // a missing file contributes no nodes
 		all = append(all, nodesOf(text)...)
+		if m, ok := h.(*shellHost); ok && c.q.has("file") { // the new text does not continue that one; see written
+			m.was, c.lastRead = "", conf.Sum(c.was)
+		}
 	}
 	return once(all)
 }
