@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/fstest"
 )
 
 // An edit that is not pushed yet does not concern a node whose ring is running.
@@ -54,6 +55,30 @@ func TestEditsWaitForTheirUpdate(t *testing.T) {
 				t.Errorf("the log says %q", log)
 			}
 		})
+	}
+}
+
+func TestOlderFileIsIgnored(t *testing.T) {
+	const last, older, foreign = `<cluster name="a" config_version="3"/>`, `<cluster name="a" config_version="2"/>`, `<cluster name="b" config_version="2"/>`
+	installed := func(text string) string { return fmt.Sprintf("installed=%x", sha256.Sum256([]byte(text))) }
+	for name, tc := range map[string]struct{ file, marker, want string }{
+		"copied back":               {older, "", last},
+		"installed by ccs_sync":     {older, installed(older), older},
+		"another one was installed": {older, installed(last), last},
+		"of another cluster":        {foreign, "", foreign},
+	} {
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, fstest.MapFS{
+			"cluster.conf": {Data: []byte(tc.file)}, "cluster.conf-edited": {Data: []byte(tc.marker)},
+			"config/history.json": {Data: []byte(`[{"version":3}]`)}, "config/3.conf": {Data: []byte(last)},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		log := &strings.Builder{}
+		got, err := configuration(paths{config: filepath.Join(dir, "cluster.conf"), stateDir: dir}, false, slog.New(slog.NewTextHandler(log, nil)))
+		if string(got) != tc.want || err != nil || strings.Contains(log.String(), "ccs_sync -f") != (tc.want != tc.file) {
+			t.Errorf("%s: it starts with %q, %v, and logs %q; want %q", name, got, err, log, tc.want)
+		}
 	}
 }
 
