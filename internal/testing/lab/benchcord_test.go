@@ -115,6 +115,7 @@ func startRecommended(b *testing.B, l *Lab, edits []string, vms ...string) {
 	run(b, l.Hosts[0], "sh", "-c", "echo y | mkqdisk -l cord -c "+sbdDisk)
 	for _, h := range l.Hosts {
 		must(b, h.WriteFile(confFile, text, 0o640))
+		must(b, h.giveKey(b.Context()))
 		run(b, h, "sh", "-c", "virsh capabilities; setsid /usr/sbin/cmand </dev/null >>/var/log/cmand.log 2>&1 &")
 	}
 	awaitOutput(b, l.Hosts[0], `rgmanager="1"`, len(l.Hosts), "clustat", "-x")

@@ -150,12 +150,12 @@ func TestCcs(t *testing.T) {
 		}
 	}
 	run(t, s.host1, "ccs", "-i", "--setversion", "1")
-	run(t, s.host1, "ccs", "-i", "--sync", "--activate")
+	run(t, s.host1, "ccs_sync")
 	boot(s.Hosts...)
 	awaitNodes(t, s.Hosts, all, votes)
 	for _, h := range s.Hosts {
-		if now := strings.TrimSpace(run(t, h, "ccs_tool", "query", "/cluster/@config_version")); now != "2" {
-			t.Errorf("%s goes by version %s; want 2", h.Name, now)
+		if now := strings.TrimSpace(run(t, h, "ccs_tool", "query", "/cluster/@config_version")); now != "1" {
+			t.Errorf("%s goes by version %s; want 1", h.Name, now)
 		}
 	}
 }

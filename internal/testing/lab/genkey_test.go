@@ -36,6 +36,20 @@ func (s *story) keys(t *testing.T, hosts ...*Host) string {
 	return first
 }
 
+// awaitRandomKey waits until cmand has replaced a derived key and left maintenance mode, and returns the new key.
+func (s *story) awaitRandomKey(t *testing.T) string {
+	t.Helper()
+	eventually(t, 60*time.Second, "cmand replaces the derived key", func() string {
+		for _, h := range s.Hosts {
+			if try(t, h, "test", "-e", authkey).Exit != 0 || strings.Contains(run(t, h, "clustat"), "aintenance") {
+				return "not on " + h.Name
+			}
+		}
+		return ""
+	})
+	return s.keys(t, s.Hosts...)
+}
+
 var incarnation = regexp.MustCompile(`Cluster Generation: (\d+)`)
 
 // TestGenkey sees cmand replace a derived key, changes the key under a running guest, and admits a host that missed the change
@@ -100,15 +114,7 @@ func TestGenkey(t *testing.T) {
 	enable(t, s.host1, "vm1")
 	eventually(t, 60*time.Second, "vm1 counts", counts(t, s.host1, "vm1"))
 	watch := s.Watch("vm1")
-	eventually(t, 60*time.Second, "cmand replaces the derived key", func() string {
-		for _, h := range s.Hosts {
-			if try(t, h, "test", "-e", authkey).Exit != 0 || strings.Contains(run(t, h, "clustat"), "aintenance") {
-				return "not on " + h.Name
-			}
-		}
-		return ""
-	})
-	key := s.keys(t, s.Hosts...)
+	key := s.awaitRandomKey(t)
 	change := func(hosts []*Host, args ...string) {
 		t.Helper()
 		ring := incarnation.FindString(run(t, s.host1, "cman_tool", "status"))

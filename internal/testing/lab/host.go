@@ -272,9 +272,9 @@ func environment() []string {
 // Start starts one of the host's daemons (sshd, libvirtd, cmand) as the boot
 // script does.
 func (h *Host) Start(ctx context.Context, daemon string) error {
-	if daemon == "cmand" && !h.lab.DerivedKey {
-		if out, err := h.Run(ctx, "sh", "-c", giveKey); err != nil || out.Err() != nil {
-			return fmt.Errorf("%s: cannot write the corosync key: %v", h.Name, cmp.Or(err, out.Err()))
+	if daemon == "cmand" {
+		if err := h.giveKey(ctx); err != nil {
+			return err
 		}
 	}
 	out, err := h.Run(ctx, "/etc/rc.boot", daemon)
@@ -287,8 +287,17 @@ func (h *Host) Start(ctx context.Context, daemon string) error {
 	return nil
 }
 
-// giveKey does what ccs_sync does for a new cluster.
-const giveKey = `k=/etc/cluster/authkey; [ -e $k ] || [ ! -w /etc/cluster ] || { umask 377; yes 'lab key' | head -c 256 >$k; }`
+// giveKey does what ccs_sync does for a new cluster, unless Lab.DerivedKey is set.
+func (h *Host) giveKey(ctx context.Context) error {
+	if h.lab.DerivedKey {
+		return nil
+	}
+	const script = `k=/etc/cluster/authkey; [ -e $k ] || [ ! -w /etc/cluster ] || { umask 377; yes 'lab key' | head -c 256 >$k; }`
+	if out, err := h.Run(ctx, "sh", "-c", script); err != nil || out.Err() != nil {
+		return fmt.Errorf("%s: cannot write the corosync key: %v", h.Name, cmp.Or(err, out.Err()))
+	}
+	return nil
+}
 
 // Ensure starts the daemon unless it is running. It first waits for a boot in progress.
 func (h *Host) Ensure(ctx context.Context, daemon string) error {

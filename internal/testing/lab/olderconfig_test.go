@@ -21,7 +21,7 @@ func TestOlderConfigFile(t *testing.T) {
 	remedy := func(alarm string) {
 		awaitMatch(t, p.host1, alarm, "clustat", "--check")
 		doctor := try(t, p.host1, "cmand", "doctor").Stdout
-		for _, command := range regexp.MustCompile(`ssh \S+ (cp|ccs_tool) .*`).FindAllString(doctor, -1) {
+		for _, command := range regexp.MustCompile(`ssh \S+ cp .*`).FindAllString(doctor, -1) {
 			t.Log(command, try(t, p.host1, "sh", "-c", "clustat --check || "+command))
 		}
 		awaitScript(t, p.host1, "clustat --check && grep fault_timeout=.61 "+confFile)
@@ -34,5 +34,7 @@ func TestOlderConfigFile(t *testing.T) {
 	onBoth("cp /root/older " + confFile + "; sync")
 	allSucceed(t, p.host1.PowerOff(), p.host2.PowerOff())
 	p.bringUp(t, p.Hosts...)
-	remedy(`host1\S* has started on version \d+ of cluster.conf.*kept there in /var/lib/cmand/config/\d+.conf`)
+	p.awaitWhole(t)
+	shell(t, p.host1, "ccs_config_dump | grep fault_timeout=.61")
+	remedy(`cluster.conf on host1\S* has version \d+, but version \d+ is active.*cluster.conf on host2`)
 }
