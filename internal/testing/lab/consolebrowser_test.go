@@ -24,13 +24,18 @@ type luciTab struct {
 	url string
 }
 
-// openLuci starts both processes of luci on a host. Its PAM service accepts any password.
-func openLuci(t *testing.T, h *Host) luciTab {
+// startLuci starts both processes of luci on a host. Its PAM service accepts any password.
+func startLuci(t *testing.T, h *Host) {
 	shell(t, h, `set -e; id luci || useradd --system luci; install -d -o luci /run/luci
 printf 'auth required pam_permit.so\naccount required pam_permit.so\n' >/etc/pam.d/luci
 setsid luci login </dev/null >>/var/log/luci.log 2>&1 &
 setsid setpriv --reuid luci --regid luci --clear-groups luci --certificate /run/luci/host.pem </dev/null >>/var/log/luci.log 2>&1 &`)
 	awaitScript(t, h, "test -S /run/luci/login && grep 'web browser' /var/log/luci.log")
+}
+
+// openLuci starts luci on a host, and logs in.
+func openLuci(t *testing.T, h *Host) luciTab {
+	startLuci(t, h)
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.IgnoreCertErrors, chromedp.DisableGPU,
 		chromedp.Flag("no-proxy-server", true), chromedp.StartTimeout(2*time.Minute))
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), options...)
