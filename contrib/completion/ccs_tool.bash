@@ -18,6 +18,8 @@ _ccs_tool() {
 		offers='check diff update history rollback genkey query create addnodeids lsnode addnode delnode lsvm addvm delvm
 			lsfence addfence delfence lsfdomains addfdomain delfdomain lsservice addservice delservice lsscript addscript delscript
 			lsip addip delip lsfs addfs delfs help -verbose -h -V'
+	elif [[ $current == -* && $command == update ]]; then
+		offers=--force
 	elif [[ $current == -* ]]; then # those of its own usage
 		offers=$(timeout 2 ccs_tool "$command" -h 2>&1 | sed -n 's/^ *\(-[a-zA-Z0-9]\)\( \(--[a-z_-]*\)\)\{0,1\} .*/\1 \3/p')
 	else

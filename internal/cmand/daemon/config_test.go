@@ -39,7 +39,7 @@ func TestReplacedEditIsKept(t *testing.T) {
 		"the same":               {config(3, 9, `<vm name="a"/><vm name="b"/>`), "", false},
 		"one that all nodes had": {config(3, 2, `<vm name="a"/><vm name="mine"/>`), " everywhere", true},
 		"one that was continued": {config(3, 2, `<vm name="a"/><vm name="b" autostart="0"/>`), " everywhere", false},
-		"an edit by hand": {config(3, 2, `<vm name="a"/><vm name="mine"/>`), "-of-another-text", true},
+		"an edit by hand":        {config(3, 2, `<vm name="a"/><vm name="mine"/>`), "-of-another-text", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {

@@ -23,14 +23,14 @@ func TestOlderConfig(t *testing.T) {
 		pending bool
 		want    string
 	}{
-		"the active file":        {[]string{text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
-		"an older file":          {[]string{text("a", 1), text("a", 2)}, text("a", 1), false, "1 2"},
-		"an update that waits":   {[]string{text("a", 2)}, text("a", 3), false, "0 0"},
-		"a pending edit":         {[]string{text("a", 3)}, text("a", 2), true, "0 0"},
-		"a half-written file":    {[]string{text("a", 2)}, "<cluster", false, "0 0"},
+		"the active file":       {[]string{text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
+		"an older file":         {[]string{text("a", 1), text("a", 2)}, text("a", 1), false, "1 2"},
+		"an update that waits":  {[]string{text("a", 2)}, text("a", 3), false, "0 0"},
+		"a pending edit":        {[]string{text("a", 3)}, text("a", 2), true, "0 0"},
+		"a half-written file":   {[]string{text("a", 2)}, "<cluster", false, "0 0"},
 		"an installed old file": {[]string{text("a", 1), text("a", 3), text("a", 1)}, text("a", 1), false, "0 0"},
-		"the next update":        {[]string{text("a", 3), text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
-		"a former cluster":       {[]string{text("b", 7), text("a", 1)}, text("a", 1), false, "0 0"},
+		"the next update":       {[]string{text("a", 3), text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
+		"a former cluster":      {[]string{text("b", 7), text("a", 1)}, text("a", 1), false, "0 0"},
 	} {
 		dir := t.TempDir()
 		o := Options{Config: filepath.Join(dir, "cluster.conf"), StateDir: dir, Disk: atomicfile.Disk{}}

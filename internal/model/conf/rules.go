@@ -23,7 +23,7 @@ var clusterRules = []Rule{
 			{"transport", "udp|udpb|udpu|rdma", "", "", "Cluster transport: multicast (udp), broadcast (udpb) or unicast (udpu). It applies only if secauth is off and no node has an altname. " +
 				"In all other cases corosync uses knet.", RHCS},
 			{"broadcast", YesNo, "", "no", "Accepted for compatibility. The value yes conflicts with any transport other than udpb, and has no other effect.", RHCS},
-			{"keyfile", Text, "", "", "File containing the corosync authentication and encryption key. The default is the authkey file that ccs_tool genkey creates next to cluster.conf; without it, the key is derived from the cluster name. The file must be identical on all nodes. ccs_tool genkey replaces the key of a running cluster. Stop all nodes before any other change, because corosync reads the file at startup.", RHCS},
+			{"keyfile", Text, "", "", "File containing the corosync authentication and encryption key. The default is the file authkey next to cluster.conf. Without it, the key is derived from the cluster name until all nodes are members, and cmand then creates a random one. The file must be identical on all nodes. ccs_tool genkey replaces the key of a running cluster. Stop all nodes before any other change, because corosync reads the file at startup.", RHCS},
 			{"admin_group", Text, "", "", "Group whose members can administer the cluster like root. They can read and change the configuration, including passwords and programs that run as root, " +
 				"change votes and membership, fence nodes and acknowledge fencing. By default only root can.", Extension},
 		},
