@@ -54,3 +54,15 @@ func TestPossibleDuplicateIsUnexpectedInEachProtocol(t *testing.T) {
 		}
 	}
 }
+
+// After clusvcadm -s and virsh start, a failover that has to wait must still end with a start.
+func TestAdoptionEndsARequestedStop(t *testing.T) {
+	m := large(t, 2, 1)
+	s := m.order[0]
+	s.State, s.Owner, s.StoppedBy = cluster.Stopped, 0, stop
+	m.adopt(s, 1)
+	s.State, s.Owner = cluster.Stopped, 0
+	if !m.startOwed(s) {
+		t.Error("the stop before the manual start still keeps the VM down")
+	}
+}
