@@ -133,3 +133,18 @@ func TestMiswiredOutletIsNotUsed(t *testing.T) {
 		}
 	})
 }
+
+// The audits of these hosts are empty. The cluster must still know that nothing proves the outlet.
+func TestUnprovenOutletWaitsWithEmptyAudits(t *testing.T) {
+	withOutlets(t, func(t *testing.T, o *outlets, _ string) {
+		o.PowerOff(2)
+		o.Pass(15 * time.Second)
+		if st, _ := o.Node(1).Status(t.Context()); len(st.Fencing) != 1 {
+			t.Errorf("the power-off counts at once; the fencing queue is %+v", st.Fencing)
+		}
+		o.Pass(5 * time.Minute)
+		if st, _ := o.Node(1).Status(t.Context()); len(st.Fencing) != 0 {
+			t.Errorf("the wait does not end; the fencing queue is %+v", st.Fencing)
+		}
+	})
+}
