@@ -190,6 +190,9 @@ func (t *dryRun) take(actions []Action) {
 	}
 	if stored := t.m.AwaitedStore(); stored != nil {
 		t.step(stored)
+	} else if t.m.Switch != nil && t.m.awaitsDisarmedStamp() {
+		stamp := t.m.EpochStamp()
+		t.step(DiskEpoch{Ring: t.m.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed})
 	}
 }
 

@@ -33,6 +33,8 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 		return m.whyUnasked(s)
 	case m.unmanagedCopy(blocked) != "":
 		return m.unmanagedCopy(blocked)
+	case len(blocked) > 0 && !slices.ContainsFunc(blocked, s.MayRun.Has):
+		return "no service starts until the fencing of " + m.names(blocked) + " has succeeded"
 	case len(blocked) > 1:
 		return "the service may be running on " + m.names(blocked) + ", which are unreachable and not yet fenced"
 	case len(blocked) > 0:
