@@ -28,6 +28,8 @@ type attachment struct {
 	name    string
 	command []string
 	present bool
+	// onDemand is set while autofs waits for the first access. systemd removes it after five failed mounts.
+	onDemand bool
 }
 
 // ISCSITargets returns the iSCSI targets that the host has a record of, with the node.startup of each portal.
@@ -68,16 +70,24 @@ func (h Host) attachments() (all []attachment) {
 			return strings.TrimSpace(h.read(strings.TrimPrefix(file, h.Root))) == target
 		})
 		if slices.Contains(startups, "automatic") {
-			all = append(all, attachment{target, []string{"iscsiadm", "-m", "node", "-T", target, "--loginall=automatic"}, loggedIn})
+			all = append(all, attachment{name: target, command: []string{"iscsiadm", "-m", "node", "-T", target, "--loginall=automatic"}, present: loggedIn})
 		}
 	}
 	active, err := mounts.Active(h.Root)
 	for _, m := range mounts.Fstab(h.Root) {
-		retriesItself := m.Has("bg") || m.Has("x-systemd.automount")
-		if err == nil && m.Served() && !m.Has("noauto") && !m.Has("x-cmand.noauto") && !retriesItself {
-			mounted := slices.ContainsFunc(active, func(o mounts.Mount) bool { return o.Point == m.Point })
-			all = append(all, attachment{m.Point, []string{"mount", "--target", m.Point}, mounted})
+		atBoot := !m.Has("noauto") || m.Has("x-systemd.automount")
+		if err != nil || !m.Served() || !atBoot || m.Has("x-cmand.noauto") {
+			continue
 		}
+		a := attachment{name: m.Point, command: []string{"mount", "--target", m.Point}}
+		if m.Has("bg") { // mount would report success before the share is mounted
+			a.command = append(a.command, "-o", "fg")
+		}
+		for _, o := range active {
+			a.present = a.present || o.Point == m.Point && o.Type != "autofs"
+			a.onDemand = a.onDemand || o.Point == m.Point && o.Type == "autofs"
+		}
+		all = append(all, a)
 	}
 	return all
 }
@@ -105,19 +115,25 @@ func AttachLate(ctx context.Context, open func() Host, marks string, log *slog.L
 
 // attach reports whether the storage has become present, or is no longer configured.
 func (h Host) attach(ctx context.Context, a attachment, log *slog.Logger) bool {
-	missing := func(o attachment) bool { return o.name == a.name && !o.present }
-	for first := true; slices.ContainsFunc(h.attachments(), missing); first = false {
-		_, err := h.System.Run(ctx, a.command...)
-		if err == nil {
-			log.Info("attached storage that was missing at boot", "storage", a.name)
-			break
+	for logged := false; ; {
+		all := h.attachments()
+		i := slices.IndexFunc(all, func(o attachment) bool { return o.name == a.name && !o.present })
+		if i < 0 {
+			return true
 		}
-		if first {
-			log.Warn("storage is missing since the boot; retrying", "storage", a.name, "err", err)
+		if !all[i].onDemand {
+			_, err := h.System.Run(ctx, a.command...)
+			if err == nil {
+				log.Info("attached storage that was missing at boot", "storage", a.name)
+				return true
+			}
+			if !logged {
+				logged = true
+				log.Warn("storage is missing since the boot; retrying", "storage", a.name, "err", err)
+			}
 		}
 		if wait.Sleep(ctx, latePause) != nil {
 			return false
 		}
 	}
-	return true
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // lateServer fails each command twice.
@@ -48,12 +49,39 @@ func TestAttachLate(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		server := &lateServer{calls: map[string]int{}}
-		want := map[string]int{"mount --target /late": 3, "iscsiadm -m node -T iqn.late --loginall=automatic": 3}
+		want := map[string]int{"mount --target /late": 3, "mount --target /own -o fg": 3, "iscsiadm -m node -T iqn.late --loginall=automatic": 3}
 		for _, start := range []string{"the first cmand", "a cmand that starts after an umount"} {
 			AttachLate(t.Context(), func() Host { return Host{root, server} }, root+"/marks", slog.New(slog.DiscardHandler))
 			if !maps.Equal(server.calls, want) {
 				t.Errorf("after %s, the commands are %v; want %v", start, server.calls, want)
 			}
 		}
+	})
+}
+
+func TestAttachLateAfterSystemdHasGivenUp(t *testing.T) {
+	root := t.TempDir()
+	write := func(name, text string) {
+		file := filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("etc/fstab", "nas:/a /witness nfs noauto,x-systemd.automount\n")
+	write("proc/self/mountinfo", "2 1 0:2 / /witness rw - autofs systemd-1 rw\n")
+	synctest.Test(t, func(t *testing.T) {
+		server := &lateServer{calls: map[string]int{}}
+		go AttachLate(t.Context(), func() Host { return Host{root, server} }, root+"/marks", slog.New(slog.DiscardHandler))
+		wantMounts := func(want int) {
+			time.Sleep(time.Minute + time.Second)
+			server.mu.Lock()
+			defer server.mu.Unlock()
+			if got := server.calls["mount --target /witness"]; got != want {
+				t.Errorf("%d mounts; want %d", got, want)
+			}
+		}
+		wantMounts(0)
+		write("proc/self/mountinfo", "1 0 0:1 / / rw - ext4 /dev/sda rw\n")
+		wantMounts(3)
 	})
 }
