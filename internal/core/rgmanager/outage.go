@@ -44,9 +44,12 @@ func (m *Manager) OutageLimit(id cluster.NodeID) time.Duration {
 	return time.Duration(m.OutageLimits[id]) * time.Millisecond
 }
 
-// UnawareOfOutages returns the nodes that have not been members with outage_timeout. No node uses the setting while
-// there is one, because it may run release 0.6, whose quorum would not wait for the limit.
+// UnawareOfOutages returns the nodes that have not been members with outage_timeout, if a member runs release 0.11. That
+// release does not use the setting while there is one.
 func (m *Manager) UnawareOfOutages() cluster.NodeIDs {
+	if m.protocol >= featureOutageAtOnce {
+		return nil
+	}
 	return slices.DeleteFunc(slices.Clone(m.nodeIDs()), func(id cluster.NodeID) bool { _, known := m.OutageLimits[id]; return known })
 }
 

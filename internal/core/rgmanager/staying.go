@@ -31,12 +31,15 @@ func (m *Manager) returnAvertsStop() cluster.NodeIDs {
 }
 
 // AwaitedByLeavers returns the lost nodes for whose return or fencing the leaving nodes keep their votes. Their own
-// services do not wait. The last host of a pair waits only for a peer that is known to be alive, and that could not
-// continue without it.
+// services do not wait. The last host of a pair waits for a peer that may return, because that peer could not continue
+// without it.
 func (m *Manager) AwaitedByLeavers() cluster.NodeIDs {
 	lastHost := !m.anyNode((*node).mayStay) && m.anyNode(func(n *node) bool { return n.HostShutdown })
 	if !lastHost {
 		return m.returnAvertsStop()
+	}
+	if m.protocol >= featureLastHostWaits {
+		return filter(m.nodeIDs(), m.Spares)
 	}
 	return filter(m.nodeIDs(), func(id cluster.NodeID) bool { return m.Spares(id) && m.FenceWait(id).Cause == fencewait.Alive })
 }

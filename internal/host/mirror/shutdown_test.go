@@ -67,3 +67,23 @@ func TestShutdownDoesNotWaitInVain(t *testing.T) {
 		})
 	}
 }
+
+// Node 2 lists the replicas of node 1 as stale, and is then shut down. Node 1 could not continue without that state.
+func TestLastHostAwaitsAPeerThatIsBrieflyAway(t *testing.T) {
+	for name, schedule := range map[string]string{
+		"it stalls":     "0 freeze 1; 12 shutdown 2; 8 thaw 1",
+		"it is cut off": "0 isolate 1; 12 shutdown 2; 8 rejoin 1; 0 cable-in 1",
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, 1, 40, webAndDB, func(s site) {
+				s.play(schedule)
+				time.Sleep(2 * time.Minute)
+				if s.DRBD.Host(2).On() {
+					s.DRBD.Fail("node 2 is still on")
+				}
+				s.wantWrites(1, "web")
+				s.wantNoRestart("web")
+			})
+		})
+	}
+}

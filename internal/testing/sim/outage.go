@@ -18,13 +18,43 @@ import (
 type switchOutages struct {
 	began     bool
 	endsAt    int64
-	excessive bool // another fault has happened, or an outage that I27 does not cover
+	excessive bool // another fault has not settled, or I27 does not cover the outage
+	lasting   bool // a fault has happened whose end Sim.faultsSettled cannot see
+	faultAt   int64
+	wereOff   cluster.NodeIDs // when the latest outage began
 	// unnoticedStorage has how long each host lacks its storage, if the last outage was too short to split the ring.
 	unnoticedStorage map[cluster.NodeID]int64
 }
 
 // harmless are the commands beside which I27 is checked.
 var harmless = []string{"brief", "proof", "installations", "switch", "runs", "migrate", "snapshot", "freeze", "unfreeze", "drain", "undrain", "lock", "unlock", "clock", "guest", "hold"}
+
+// passing are the commands after which I27 is checked again, once Sim.faultsSettled holds.
+var passing = []string{"down", "panic", "gone", "up", "killed", "leave", "shutdown", "stopall", "ring", "lose", "cut", "part", "heal",
+	"stall", "hang", "mute", "agent", "witness", "crash", "enable", "disable", "stop", "restart", "relocate"}
+
+// note records a command.
+func (sw *switchOutages) note(verb string, now int64) {
+	if !slices.Contains(harmless, verb) {
+		sw.excessive, sw.faultAt = true, now
+		sw.lasting = sw.lasting || !slices.Contains(passing, verb)
+	}
+}
+
+// faultsSettled reports whether each host is off, or has had quorum and no fault for a minute.
+func (s *Sim) faultsSettled() bool {
+	troubled := func(h *host) bool {
+		if !h.powered {
+			return false
+		}
+		p, w := h.proc, &h.witness
+		member := p != nil && p.hasQuorum() && !p.core.Leaving() && p.crashAfter == 0
+		witnessFails := w.copied || w.latency > 0 || w.stalledUntil > 0 && s.recent(w.stalledUntil)
+		return !member || s.recent(s.nodeFaultAt[h.ID]) || len(h.agent) > 0 || witnessFails
+	}
+	sw := &s.switchOutages
+	return !sw.lasting && !s.recent(max(sw.faultAt, sw.endsAt)) && !slices.ContainsFunc(s.hosts, troubled)
+}
 
 // rebootSwitch plays `switch MS SKEW [storage]`. All hosts lose each other and the fence devices, and with `storage`
 // also their disks and the witness. The fence devices return after MS, and the hosts within another SKEW.
@@ -36,10 +66,14 @@ func (s *Sim) rebootSwitch(o order) {
 	rejoined := lasts + skew + membership
 	firstAgentFails := lasts >= membership+rgmanager.HeadStart.Milliseconds()+agentPatience+1000
 	inTime := (!c.TwoNode || firstAgentFails) && skew <= timing.PortSkew.Milliseconds() && rejoined <= c.OutageTimeout.Milliseconds()
-	sw.excessive = sw.excessive || !inTime || s.now < sw.endsAt+30_000
-	sw.began, sw.endsAt = true, max(sw.endsAt, s.now+lasts+skew)
+	unsettled := sw.excessive && !s.faultsSettled()
+	sw.excessive = unsettled || !inTime || s.now < sw.endsAt+30_000
+	sw.began, sw.endsAt, sw.wereOff = true, max(sw.endsAt, s.now+lasts+skew), nil
 	noticed, storageAway := false, map[cluster.NodeID]int64{}
 	for _, h := range s.hosts {
+		if !h.powered {
+			sw.wereOff = sw.wereOff.With(h.ID)
+		}
 		down := lasts + pick(s.rng, 0, skew, between(s.rng, 0, skew))
 		noticed = noticed || down >= membership
 		h.group, h.portDownUntil = int(h.ID)+1, s.now+down
@@ -67,14 +101,25 @@ func (h *host) portDown() bool { return h.portDownUntil > h.s.now && !h.s.faults
 
 // checkOutlasted is I27 for a hard stop or a fencing.
 func (s *Sim) checkOutlasted(h *host, what string) {
-	if sw := s.switchOutages; sw.began && !sw.excessive && s.violated(i27Outlasted, subject{host: h}, true) {
+	sw := &s.switchOutages
+	nothingToHarm := sw.wereOff.Has(h.ID) && len(h.Runs) == 0
+	if sw.began && !sw.excessive && s.violated(i27Outlasted, subject{host: h}, !nothingToHarm) {
 		s.fail("I27", "an outage that ends in time harms node %d: %s", h.ID, what)
 	}
 }
 
-// addOutages makes a schedule in which only the switch fails.
+// addOutages makes a schedule in which only the switch fails, or in which an earlier fault has settled by then.
 func (p *Schedule) addOutages(r *rand.Rand, g generator) {
 	at := int64(0)
+	switch r.IntN(6) {
+	case 0: // the node never joins
+		p.add(0, "gone "+g.node())
+		at = 380_000
+	case 1, 2:
+		p.addKind(g, pick(r, kind{"{down|panic|shutdown} N", ""}, kind{"{down|killed|leave} N; wait 20000; up N", ""},
+			kind{"cut N; wait 20000; heal", ""}, kind{"hang N MS", ""}), 30_000, 20_000)
+		at = 120_000
+	}
 	for range pick(r, 1, 1, 2) {
 		at += 40_000
 		for range r.IntN(3) {
