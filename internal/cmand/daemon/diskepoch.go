@@ -23,15 +23,13 @@ type EpochStore interface {
 	SetQuorateIn(ring uint64)
 }
 
-// epochTimeout bounds one call of an EpochStore.
+// epochTimeout bounds StoreEpoch, which holds up the writes to the state directory. Epoch has the lease as its timeout.
 const epochTimeout = 2 * time.Second
 
 func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgmanager.Event {
 	if x.EpochStore == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
-	defer cancel()
 	stamp, err := x.EpochStore.Epoch(ctx)
 	if err == nil || a.WithoutVote && errors.Is(err, cluster.ErrNoVote) {
 		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed, Serial: stamp.Serial}

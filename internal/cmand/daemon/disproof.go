@@ -14,8 +14,8 @@ import (
 
 // An administrator's override claims that an absent node is off. A proven BMC or the witness of a pair can disprove that.
 
-// slowReads allows for a busy witness, whose read time does not count as the other node's silence.
-const slowReads = 5 * time.Second
+// pulseMargin allows for delays in qdiskd.
+const pulseMargin = 5 * time.Second
 
 // stillWrites reports whether the other node of a pair keeps writing to the witness. It waits until the heartbeat of a
 // node that was just switched off would have ended. An unreadable witness shows no heartbeat.
@@ -23,9 +23,9 @@ func stillWrites(ctx context.Context, w Witness, c *conf.Config) bool {
 	if !c.HasWitness() {
 		return false
 	}
-	end := time.Now().Add(c.QuorumDisk.Timeout + c.QuorumDisk.Interval + slowReads)
-	for pulseOf(ctx, w).Beats {
-		if wait.Sleep(ctx, deviceInterval) != nil || time.Now().After(end) {
+	end := time.Now().Add(c.QuorumDisk.Timeout + c.QuorumDisk.Interval + pulseMargin)
+	for pulse := pulseOf(ctx, w); pulse.Beats; pulse = pulseOf(ctx, w) {
+		if wait.Sleep(ctx, deviceInterval) != nil || time.Now().After(end.Add(pulse.Lag)) {
 			return true
 		}
 	}

@@ -32,8 +32,9 @@ func (v verifiedRunner) Method(ctx context.Context, c *conf.Config, node cluster
 	if mustFallSilent := err == nil && node != v.self && c.KindOf(method) == conf.FencePower; !mustFallSilent {
 		return tried, err
 	}
-	for end := time.Now().Add(c.RingTimeout()); pulseOf(ctx, v.witness).Continues(before); {
-		if time.Now().After(end) {
+	end := time.Now().Add(c.RingTimeout())
+	for pulse := pulseOf(ctx, v.witness); pulse.Continues(before); pulse = pulseOf(ctx, v.witness) {
+		if time.Now().After(end.Add(pulse.Lag)) {
 			tried[len(tried)-1].Error = cluster.StillWrites
 			return tried, errors.New(cluster.StillWrites)
 		}

@@ -105,6 +105,9 @@ func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 		return
 	}
 	deadline := c.now.Add(intentTimeout)
+	if m.AwaitsDiskEpoch() {
+		deadline = deadline.Add(c.Conf().QuorumDisk.Lease) // a slow disk needs two heartbeats
+	}
 	if m.MayResumeUnaware() {
 		deadline = deadline.Add(m.Timeouts().Absence)
 	}

@@ -40,6 +40,8 @@ func withSite(t *testing.T, seed uint64, outageTimeout int, vms []string, test f
 
 var webAndDB = []string{"web", "db"}
 
+var witnessLatencies = map[string]time.Duration{"witness-lags": 3 * time.Second, "witness-crawls": 10 * time.Second}
+
 func (s site) play(schedule string) { play(s.DRBD, schedule, s.apply) }
 
 func (s site) apply(verb string, id cluster.NodeID) {
@@ -61,8 +63,10 @@ func (s site) apply(verb string, id cluster.NodeID) {
 			h.SwitchOut, h.BMCDead = false, false
 		case "fence-fails", "fence-hangs", "fence-late", "fence-works":
 			h.BMCDead, h.BMCHangs, h.BMCLate = verb == "fence-fails", verb == "fence-hangs", verb == "fence-late"
-		case "witness-hangs", "witness-works":
-			site.WitnessHangs = verb == "witness-hangs"
+		case "witness-hangs":
+			site.WitnessHangs = true
+		case "witness-lags", "witness-crawls", "witness-works":
+			site.WitnessHangs, site.WitnessLatency = false, witnessLatencies[verb]
 		case "freeze", "thaw":
 			h.Frozen = verb == "freeze" && s.DRBD.Host(id).On()
 		case "cord", "up":
@@ -154,10 +158,11 @@ func (s site) inOrder() bool {
 // again when the faults have ended.
 func TestDaemons(t *testing.T) {
 	hosts := theme{verbs: "isolate isolate isolate rejoin rejoin freeze freeze thaw thaw cut cut cord cord up up cable-out cable-in switch-out switch-in " +
-		"witness-hangs witness-works restart crash leave shutdown expected expected migrate address-off address-on"}
+		"witness-hangs witness-lags witness-crawls witness-works restart crash leave shutdown expected expected migrate address-off address-on"}
 	search{
 		seeds: 30,
 		themes: append(sharedThemes("isolate rejoin freeze thaw shutdown expected witness-hangs"), hosts, hosts,
+			theme{"0 witness-lags 1; ", hosts.verbs}, theme{"0 witness-crawls 1; ", hosts.verbs},
 			theme{"0 isolate 2; 15 disk-fails 1; ", "rejoin rejoin cable-in cable-in cut up up restart crash disk-works address-off address-on"}), // node 2 is listed
 	}.run(t, func(t *testing.T, seed uint64, schedule string) string {
 		return withSite(t, seed, []int{40, 180}[bits.OnesCount64(seed)%2], webAndDB, func(s site) {

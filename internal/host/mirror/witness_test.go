@@ -172,6 +172,37 @@ func TestEntryMustReachTheWitness(t *testing.T) {
 	})
 }
 
+// The entry needs two heartbeats. The survivor's guest must not stay frozen until the fencing.
+func TestSurvivorContinuesOnASlowWitness(t *testing.T) {
+	for verb, latency := range witnessLatencies {
+		t.Run(verb, func(t *testing.T) {
+			onSite(t, 1, 180, webAndDB, func(s site) {
+				s.play("0 " + verb + " 1; 30 cord 2")
+				s.wantNoWrites("db", 5*latency+drbdtest.NoticeTime)
+				s.wantWrites(1, "web")
+				time.Sleep(4 * time.Minute)
+				s.wantWrites(1, "web", "db")
+				s.awaitRepair()
+				s.wantNoRestart("web")
+			})
+		})
+	}
+}
+
+// Node 1 dies before, while or after its entry is written. The model fails if web continues without its last write.
+func TestEntryMustReachASlowWitness(t *testing.T) {
+	for _, seconds := range []int{26, 34, 42, 50} {
+		onSite(t, 1, 180, webAndDB, func(s site) {
+			s.play(fmt.Sprint("0 witness-crawls 1; 30 isolate 2; ", seconds, " cut 1; 1 rejoin 2; 0 cable-in 2"))
+			time.Sleep(2 * time.Minute)
+			if wroteAlone := s.DRBD.Lags(2, "web") && s.DRBD.Host(2).Guest("web") == drbdtest.NoGuest; seconds == 50 && !wroteAlone {
+				s.DRBD.Fail("web has not written alone on node 1")
+			}
+			s.awaitRepair()
+		})
+	}
+}
+
 func TestHealedMirrorFailsOver(t *testing.T) {
 	onSite(t, 1, 40, webAndDB, func(s site) {
 		s.play("0 isolate 2; 20 rejoin 2")

@@ -78,6 +78,9 @@ type Election struct {
 
 	started             bool // the disk has been read
 	firstRead, lastRead time.Duration
+	// latency is the duration of the latest heartbeat, and usualLatency the shorter of the latest two. A single stall
+	// does not raise that.
+	latency, usualLatency time.Duration
 
 	// claim means that this node wants the votes, holding that it has won them, and master that it is the
 	// master. Both holding and master imply claim.
@@ -88,7 +91,8 @@ type Election struct {
 	contested              string        // why this partition outranked a rival in the current ring
 	reason                 string        // why this node has no claim
 	beat                   uint64
-	epochStamp             cluster.EpochStamp
+	epochStamp             cluster.EpochStamp // for the next block
+	readStamp              cluster.EpochStamp // of all blocks that were read
 
 	offered   time.Duration // the lease that this node's blocks state
 	expires   time.Duration // end of the lease
@@ -193,8 +197,9 @@ func (e *Election) RaiseEpochStamp(stamp cluster.EpochStamp) {
 	e.epochStamp = e.epochStamp.Merge(stamp)
 }
 
-// EpochStamp returns the latest stamp that this node has read from the disk or received through RaiseEpochStamp.
-func (e *Election) EpochStamp() cluster.EpochStamp { return e.epochStamp }
+// EpochStamp returns the latest stamp that this node has read from the disk. One from RaiseEpochStamp counts only when it
+// has been written.
+func (e *Election) EpochStamp() cluster.EpochStamp { return e.readStamp }
 
 // NextBlock returns the block for the next cycle, or nil until the disk has been read.
 func (e *Election) NextBlock() *Block {
@@ -204,7 +209,7 @@ func (e *Election) NextBlock() *Block {
 	if e.beat++; e.claim {
 		e.claimBeat = e.beat
 	}
-	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation,
+	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation, Last: e.latency.Truncate(time.Microsecond),
 		Score: uint16(e.score.Points), MaxScore: uint16(e.set.MaxScore()),
 		Extension: Extension{Format: extensionFormat, Claim: e.claim, Holding: e.holding, Failing: e.score.Known && e.score.Latest < e.set.MinScore,
 			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum,
@@ -229,6 +234,7 @@ func (e *Election) Complete(c Cycle) (evict Set) {
 	if e.stalled(c.End) {
 		e.turnSince = c.End
 	}
+	e.latency, e.usualLatency = c.End-c.Start, min(e.latency, c.End-c.Start)
 	down := e.observe(c)
 	if c.Wrote == nil {
 		e.resume(c)
@@ -320,7 +326,9 @@ func (e *Election) contend(now time.Duration) {
 
 // rivals returns the nodes outside the ring whose claims keep this node from voting.
 func (e *Election) rivals(now time.Duration) (rivals Set) {
-	impatient := e.claim && now-e.turnSince >= e.set.SyncTimeout/2
+	// On a slow disk, every heartbeat begins a new turn. The wait ends while the lease still leaves time for a verdict.
+	outOfTime := now+3*e.usualLatency-e.ringSince >= e.lease()-e.set.SyncTimeout/4
+	impatient := e.claim && (now-e.turnSince >= e.set.SyncTimeout/2 || outOfTime && e.usualLatency > e.set.Interval)
 	for _, id := range (e.nodes &^ e.ring.Members).IDs() {
 		p := &e.peers[id]
 		// Waiting for a rival that cannot vote is not needed for safety. It only lets the better partition win.

@@ -17,6 +17,8 @@ type peer struct {
 	doubt   time.Duration // time until which a corrupt block is assumed to claim the disk's votes
 	claimed time.Duration // end of the read that first showed the node's latest claim and lease
 	off     bool          // the node was found to be powered off after it had written Block
+	pulsing bool          // Block has changed, and its next change is not overdue
+	slowest time.Duration // the longest of this node's heartbeats since Block was last seen to change
 	beats   int           // number of changes to the block since the node was last down
 }
 
@@ -50,6 +52,7 @@ func (e *Election) observe(c Cycle) (down Set) {
 				e.ahead |= SetOf(id)
 			}
 			e.RaiseEpochStamp(b.epochStamp())
+			e.readStamp = e.readStamp.Merge(b.epochStamp())
 		}
 		switch {
 		case first:
@@ -62,11 +65,13 @@ func (e *Election) observe(c Cycle) (down Set) {
 			if b.ClaimBeat != p.ClaimBeat || b.Lease != p.Lease || b.Guard != p.Guard {
 				p.claimed = c.End
 			}
-			*p = peer{Block: *b, changed: c.End, claimed: p.claimed, beats: p.beats + 1}
+			*p = peer{Block: *b, changed: c.End, claimed: p.claimed, beats: p.beats + 1, pulsing: true, slowest: e.latency}
 			if b.Cluster == e.clusterSum {
 				e.sawHeartbeat(SetOf(id))
 			}
 		default:
+			p.pulsing = p.pulsing && c.Start-p.changed <= e.silence()+e.slowness(max(p.Last, p.slowest))
+			p.slowest = max(p.slowest, e.latency)
 			// Time during which this node could not read the disk does not count as a peer's silence.
 			p.silent += min(c.Start-max(e.lastRead, p.changed), 2*e.set.Interval)
 			if p.silent <= e.set.Timeout+e.set.Interval {
@@ -93,14 +98,21 @@ func (e *Election) logChange(old, b Block) {
 	}
 }
 
-// Pulse returns what a witness shows of the other node. A node that cannot read the witness sees no heartbeat.
+// Pulse returns what a witness shows of the other node. Each node states the duration of its heartbeats, and a slow one
+// may be silent for two of them. Only the lease limits that, and how long this node may be unable to read.
 func (e *Election) Pulse(now time.Duration) cluster.Pulse {
 	others := e.others().IDs()
 	if !e.set.Witness || len(others) != 1 {
 		return cluster.Pulse{}
 	}
 	p := &e.peers[others[0]]
-	return cluster.Pulse{Boot: p.Incarnation, Beats: p.beats > 0 && p.silent <= e.silence() && !e.stalled(now)}
+	unread := now - e.renewed
+	return cluster.Pulse{Boot: p.Incarnation, Beats: p.pulsing && unread <= e.lease(), Lag: 2 * e.slowness(max(p.Last, p.slowest, unread-e.set.Interval))}
+}
+
+// slowness returns how much longer than usual a block can stay the same if each heartbeat takes `latency`.
+func (e *Election) slowness(latency time.Duration) time.Duration {
+	return min(2*max(0, latency-e.set.Interval), e.lease())
 }
 
 // where returns the configured nodes that match.

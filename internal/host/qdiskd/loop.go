@@ -242,7 +242,7 @@ func (l *loop) handle(r request) {
 	switch {
 	case !r.Sync || l.standsIn(): // while the node stands in for the disk, there is no stamp to read or write
 		r.reply <- reply{Status: l.status(), Ended: l.election.Ended(), Awaited: l.election.Awaited(), Pulse: l.election.Pulse(l.now())}
-	case l.hung():
+	case l.hung() && (!r.Patient || l.now()-l.began > l.set.Lease):
 		r.reply <- reply{Error: l.ioProblem()}
 	default:
 		l.queued, l.due = append(l.queued, r), true
@@ -253,7 +253,7 @@ func (l *loop) startHeartbeat(own *qdisk.Block) {
 	l.due, l.inFlight, l.began = false, true, l.now()
 	l.waiting, l.queued = l.queued, nil
 	if own != nil {
-		own.Time, own.Average, own.Last = time.Now().Unix(), l.average.Truncate(time.Microsecond), l.latency().Truncate(time.Microsecond)
+		own.Time, own.Average = time.Now().Unix(), l.average.Truncate(time.Microsecond)
 	}
 	go func() { l.heartbeats <- l.beat(own) }()
 }

@@ -14,13 +14,15 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// requestTimeout is the timeout for a request, on both ends of the socket.
+// requestTimeout is the timeout for a request that is not patient.
 const requestTimeout = 5 * time.Second
 
 // request is a message from cmand. A connection carries one request and one reply, as JSON.
 type request struct {
 	Sync               bool // if set, qdiskd replies only after a heartbeat that started after the request arrived
 	cluster.EpochStamp      // stamp to store on the disk
+	// Patient lets Sync wait for a slow disk, for as long as the lease does.
+	Patient bool `json:",omitempty"`
 	// Outdated is set while cmand waits for a node with newer cluster state.
 	Outdated bool `json:",omitempty"`
 	// QuorateIn is the sequence number of the ring in which cmand has quorum, or 0.
@@ -79,17 +81,23 @@ func answer(conn net.Conn, requests chan<- request) {
 	case <-timeout:
 		return
 	}
-	select {
-	case a := <-r.reply:
-		_ = json.NewEncoder(conn).Encode(a) // the client may have timed out
-	case <-timeout:
-	}
+	a := <-r.reply // the loop accepts no further requests while a heartbeat hangs
+	_ = conn.SetDeadline(time.Now().Add(requestTimeout))
+	_ = json.NewEncoder(conn).Encode(a) // the client may have timed out
 }
 
-func ask(ctx context.Context, socket string, r request) (a reply, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+// connect opens a connection to the process.
+func (s *Supervisor) connect(ctx context.Context) (net.Conn, error) {
+	if s.dial != nil {
+		return s.dial(ctx)
+	}
+	return new(net.Dialer).DialContext(ctx, "unix", s.Dir.socket())
+}
+
+func (s *Supervisor) askOnce(ctx context.Context, r request) (a reply, err error) {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	conn, err := s.connect(ctx)
 	if err != nil {
 		return a, errNotRunning
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc64"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -34,6 +35,8 @@ type Supervisor struct {
 	Log      *slog.Logger
 	// PoweredOff reports whether a node's fence devices show that it is off.
 	PoweredOff func(context.Context, *conf.Config, cluster.NodeID) bool
+
+	dial func(context.Context) (net.Conn, error) // replaces the socket in tests, whose clock a socket would stop
 
 	conf       atomic.Pointer[conf.Config]
 	epochStamp atomic.Value // latest cluster.EpochStamp; sent with every request in case qdiskd has restarted
@@ -132,22 +135,26 @@ func (s *Supervisor) Stop() error {
 
 // ask sends a request to the process. It retries for up to requestTimeout, in case the process is
 // starting.
-func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+func (s *Supervisor) ask(ctx context.Context, r request) (reply, error) {
+	limit := requestTimeout
+	if q := s.disk(); r.Patient && q != nil {
+		limit += q.Lease // it covers two heartbeats on any disk that keeps its vote
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for {
-		r := request{Sync: sync, Outdated: s.outdated.Load(), QuorateIn: s.quorateIn.Load()}
+	for retryBy := time.Now().Add(requestTimeout); ; {
+		r.Outdated, r.QuorateIn = s.outdated.Load(), s.quorateIn.Load()
 		r.EpochStamp, _ = s.epochStamp.Load().(cluster.EpochStamp)
 		r.Serial = s.serial.Load()
 		r.Off, _ = s.off.Load().(qdisk.SilentClaim)
 		if rank, known := s.rank.Load().(cluster.SplitRank); known {
 			r.Rank, r.SoleIn = &rank, s.soleIn.Load()
 		}
-		a, err := ask(ctx, s.Dir.socket(), r)
+		a, err := s.askOnce(ctx, r)
 		if err == nil || a.Error != "" || s.disk() == nil {
 			return a, err
 		}
-		if wait.Sleep(ctx, contentionInterval) != nil {
+		if time.Now().After(retryBy) || wait.Sleep(ctx, contentionInterval) != nil {
 			return a, err
 		}
 	}
@@ -167,7 +174,7 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 	if q == nil {
 		return nil
 	}
-	a, err := s.ask(ctx, false)
+	a, err := s.ask(ctx, request{})
 	if err != nil {
 		return &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: q.Name(), Votes: q.Votes, Problem: fmt.Sprintf("%v; see %s", err, LogFile)}
 	}
@@ -181,7 +188,7 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 // state is current. It fails on a node that does not cast the disk's votes, so that a stale vote which corosync
 // has replayed cannot form a quorum.
 func (s *Supervisor) Epoch(ctx context.Context) (cluster.EpochStamp, error) {
-	a, err := s.ask(ctx, true)
+	a, err := s.ask(ctx, request{Sync: true, Patient: true})
 	if err == nil && !a.Status.Voting {
 		return a.EpochStamp, fmt.Errorf("%w: %s", cluster.ErrNoVote, a.Status.Problem)
 	}
@@ -192,7 +199,7 @@ func (s *Supervisor) Epoch(ctx context.Context) (cluster.EpochStamp, error) {
 // writes it.
 func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.EpochStamp) error {
 	s.epochStamp.Store(stamp)
-	_, err := s.ask(ctx, true)
+	_, err := s.ask(ctx, request{Sync: true})
 	return err
 }
 

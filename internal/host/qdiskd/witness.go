@@ -26,7 +26,7 @@ func (s *Supervisor) SetRank(rank cluster.SplitRank, soleIn uint64) {
 // EndClaim ends the wait for the silent claim of a node that an administrator has found to be off. It reports whether
 // there was such a wait.
 func (s *Supervisor) EndClaim(ctx context.Context, node cluster.NodeID) bool {
-	a, err := s.ask(ctx, false)
+	a, err := s.ask(ctx, request{})
 	if err != nil || a.Awaited.Node != node {
 		return false
 	}
@@ -38,7 +38,7 @@ func (s *Supervisor) EndClaim(ctx context.Context, node cluster.NodeID) bool {
 // only when ctx ends.
 func (s *Supervisor) AwaitEnded(ctx context.Context, node cluster.NodeID) error {
 	for {
-		if a, err := s.ask(ctx, false); err == nil && a.Ended.Has(node) {
+		if a, err := s.ask(ctx, request{}); err == nil && a.Ended.Has(node) {
 			return nil
 		}
 		if err := wait.Sleep(ctx, endedPoll); err != nil {
@@ -53,7 +53,7 @@ func (s *Supervisor) Pulse(ctx context.Context) cluster.Pulse {
 	if q := s.disk(); q == nil || !q.Witness {
 		return cluster.Pulse{}
 	}
-	a, _ := s.ask(ctx, false)
+	a, _ := s.ask(ctx, request{})
 	if a.Pulse.Beats {
 		_ = wait.Sleep(ctx, endedPoll)
 	}

@@ -46,6 +46,7 @@ type MirrorPair struct {
 // Site has the faults of a MirrorPair. The zero value is a healthy site.
 type Site struct {
 	CableOut, WitnessHangs bool
+	WitnessLatency         time.Duration // of each heartbeat
 	Hosts                  [2]HostFaults
 }
 
@@ -227,12 +228,13 @@ func (p *MirrorPair) formRings() (quorate cluster.NodeIDs) {
 	case !silent && p.servers[0].inRing && p.servers[1].inRing:
 		p.apartSince = time.Time{}
 	}
-	awaitsToken := !p.apartSince.IsZero() && time.Since(p.apartSince) < tokenTime
+	verdictTime := 2 * p.site.WitnessLatency // corosync delays the new membership until qdiskd has decided
+	awaitsToken := !p.apartSince.IsZero() && !p.parted && time.Since(p.apartSince) < tokenTime+verdictTime
 	p.parted = !p.apartSince.IsZero() && !awaitsToken
 	var silent cluster.NodeIDs
 	for i, h := range p.site.Hosts {
 		id, reaches := cluster.NodeID(i+1), !p.site.WitnessHangs && !h.SwitchOut
-		p.witness.beat(id, reaches && p.servers[i].inRing && !h.Frozen)
+		p.witness.beat(id, reaches && p.servers[i].inRing && !h.Frozen, p.site.WitnessLatency)
 		if awaitsToken || h.Frozen {
 			silent = silent.With(id)
 			p.Net.Hang(id, true)

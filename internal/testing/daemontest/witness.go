@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
+	"fangnetz/internal/testing/drbdtest"
 )
 
 const (
@@ -15,7 +16,10 @@ const (
 	pulseTime    = 3 * time.Second  // a node counts as writing for that long
 )
 
-var errWitnessHangs = errors.New("the witness does not answer")
+var (
+	errWitnessHangs  = errors.New("the witness does not answer")
+	errWitnessIsSlow = errors.New("the witness has not answered yet")
+)
 
 // witness is the result of package qdisk's election for a pair. It gives the vote sooner than the real one, which also
 // waits for a silent node's BMC.
@@ -33,6 +37,14 @@ type witnessBlock struct {
 	outdated       bool // cmand waits for newer state
 	yielded        bool // it has been without the vote since the split, so cmand compares the epochs
 	overridden     bool // by cman_tool expected
+
+	latency          time.Duration // of each heartbeat
+	writing, written heartbeat     // the one in flight, and the latest complete one
+}
+
+type heartbeat struct {
+	began time.Time
+	stamp cluster.EpochStamp
 }
 
 func otherOf(id cluster.NodeID) cluster.NodeID { return 3 - id }
@@ -43,12 +55,16 @@ func (w *witness) with(id cluster.NodeID, change func(own, other *witnessBlock))
 	change(&w.blocks[id-1], &w.blocks[otherOf(id)-1])
 }
 
-// beat is one cycle of a node's qdiskd.
-func (w *witness) beat(id cluster.NodeID, reaches bool) {
+// beat is one cycle of a node's qdiskd. A slow heartbeat writes the stamp that it had when it began.
+func (w *witness) beat(id cluster.NodeID, reaches bool, latency time.Duration) {
 	w.with(id, func(own, _ *witnessBlock) {
-		own.reaches = reaches
-		if reaches {
-			own.beatAt, own.stamp = time.Now(), own.stamp.Merge(own.pending)
+		own.reaches, own.latency = reaches, latency
+		if own.writing.began.IsZero() || latency == 0 {
+			own.writing = heartbeat{time.Now(), own.pending}
+		}
+		if reaches && time.Since(own.writing.began) >= latency {
+			own.beatAt, own.stamp = time.Now(), own.stamp.Merge(own.writing.stamp)
+			own.written, own.writing = own.writing, heartbeat{}
 		}
 	})
 }
@@ -89,15 +105,36 @@ type qdiskd struct {
 
 func (q qdiskd) Epoch(ctx context.Context) (stamp cluster.EpochStamp, err error) {
 	err = q.StoreEpoch(ctx, cluster.EpochStamp{})
+	if errors.Is(err, errWitnessIsSlow) {
+		err = q.awaitHeartbeat(ctx)
+	}
 	q.with(q.id, func(own, other *witnessBlock) { stamp = own.stamp.Merge(other.stamp) })
 	return stamp, err
 }
 
+// awaitHeartbeat waits for a whole heartbeat, but not longer than the lease.
+func (q qdiskd) awaitHeartbeat(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, witnessLease)
+	defer cancel()
+	for asked, done := time.Now(), false; !done; {
+		if err := wait.Sleep(ctx, drbdtest.Tick); err != nil {
+			return err
+		}
+		q.with(q.id, func(own, _ *witnessBlock) { done = own.written.began.After(asked) })
+	}
+	return nil
+}
+
 func (q qdiskd) StoreEpoch(_ context.Context, stamp cluster.EpochStamp) (err error) {
 	q.with(q.id, func(own, _ *witnessBlock) {
-		own.pending, err = own.pending.Merge(stamp), errWitnessHangs
-		if own.reaches {
-			own.stamp, err = own.stamp.Merge(own.pending), nil
+		own.pending = own.pending.Merge(stamp)
+		switch {
+		case own.latency > 0:
+			err = errWitnessIsSlow
+		case own.reaches:
+			own.stamp = own.stamp.Merge(own.pending)
+		default:
+			err = errWitnessHangs
 		}
 	})
 	return err
@@ -131,7 +168,10 @@ func (q qdiskd) AwaitEnded(ctx context.Context, _ cluster.NodeID) error {
 
 func (q qdiskd) Pulse(context.Context) (p cluster.Pulse) {
 	time.Sleep(100 * time.Millisecond) // cmand asks again as soon as it has the answer
-	q.with(q.id, func(own, other *witnessBlock) { p.Beats = own.reaches && time.Since(other.beatAt) < pulseTime })
+	q.with(q.id, func(own, other *witnessBlock) {
+		p.Lag = 2 * own.latency
+		p.Beats = own.reaches && time.Since(other.beatAt) < pulseTime+p.Lag
+	})
 	return p
 }
 

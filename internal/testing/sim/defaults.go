@@ -82,6 +82,7 @@ var (
 		{"upgrade N older", "upgrade N"},
 		{"outage_timeout {0|20|240} at N", "outage_timeout {0|180} at O"},
 		{"witness stalls {N|ALL} MS", ""},
+		{"witness slow {N|ALL|ALL} {1000|3000|10000}", "witness slow ALL 0"},
 		{"witness copied {N|ALL}", ""},
 	}
 	incidents = []kind{

@@ -126,12 +126,13 @@ func (r *ring) hasDeviceQuorum(ids cluster.NodeIDs, expected int) bool {
 var errDeviceLost = errors.New("the quorum disk is not responding")
 
 // Epoch implements daemon.EpochStore.
-func (h *host) Epoch(context.Context) (cluster.EpochStamp, error) {
+func (h *host) Epoch(ctx context.Context) (cluster.EpochStamp, error) {
 	d := &h.s.quorumDevice
 	stamp, err := d.epochStamp, error(nil)
 	switch {
 	case h.s.set.hasWitness():
-		if stamp, err = h.syncWitness(cluster.EpochStamp{}); err == nil && !h.castsVote() {
+		stamp, err = h.readWitness(ctx)
+		if err == nil && !h.castsVote() {
 			return stamp, cluster.ErrNoVote
 		}
 	case d.mode == "lost":

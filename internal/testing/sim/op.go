@@ -99,6 +99,8 @@ func (p *process) begin(t *local.Task) {
 		d = between(h.rng, 1, 500)
 	case local.DiskStep:
 		d = p.diskStepBegun(a)
+	case local.ReadDiskEpoch:
+		d = between(h.rng, 1, 50) + h.readTime()
 	case local.CheckReachable:
 		d = timing.KnetTick.Milliseconds()
 	case rgmanager.Unfence, rgmanager.PowerOn:

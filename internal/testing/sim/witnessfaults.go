@@ -35,6 +35,10 @@ func NewWitness(seed uint64) *Schedule {
 	for range 1 + r.IntN(3) {
 		p.addWitnessFault(r, between(r, 10_000, 70_000))
 	}
+	if set.device == witnessDevices[0] && r.IntN(4) == 0 {
+		slow := pick(r, "node1", "node2", "node1 node2", "node1 node2")
+		p.add(between(r, 5000, 40_000), fmt.Sprintf("witness slow %s %d", slow, pick(r, 1000, 3000, 10_000)))
+	}
 	return p
 }
 
