@@ -25,12 +25,15 @@ const (
 	storageAbsent  storageMode = "ENOENT"     // not mounted yet
 	storageHung    storageMode = "hang"       // a hard NFS mount: only SIGKILL ends a request
 	storageStuck   storageMode = "unkillable" // nothing ends a request
+	witnessSlow    storageMode = "slow"       // each write to the witness takes slowWrite
 
 	// These modes affect only cmand's probes.
 	probesFail             = probesOnly + storageFailing
 	probesHang             = probesOnly + storageHung
 	probesOnly storageMode = "probes: "
 )
+
+const slowWrite = 10 * time.Second
 
 // shareMark, in the environment, makes the test program the FUSE server of the named share.
 // The server is a process of its host, so a power cut ends it and releases all waiters.
@@ -112,6 +115,11 @@ func isCmand(thread uint32) bool {
 	return bytes.Contains(program, []byte("cmand"))
 }
 
+func isQdiskd(thread uint32) bool {
+	command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", thread))
+	return bytes.Contains(command, []byte("qdiskd"))
+}
+
 var pendingSignals = regexp.MustCompile(`(?m)^S(?:ig|hd)Pnd:\s+(\w+)`)
 
 // killed reports whether SIGKILL is pending for a thread. FUSE_INTERRUPT would report any signal.
@@ -172,6 +180,9 @@ func (f *faultyFS) Fsync(c cancelled, in *fuse.FsyncIn) fuse.Status {
 
 // Write also logs each sector that arrives from a writer guest.
 func (f *faultyFS) Write(c cancelled, in *fuse.WriteIn, data []byte) (n uint32, status fuse.Status) {
+	if mode, _ := os.ReadFile(f.modeFile); storageMode(mode) == witnessSlow && isQdiskd(in.Pid) {
+		time.Sleep(slowWrite)
+	}
 	status = f.pass(&in.InHeader, storageFull, func() fuse.Status {
 		n, status = f.RawFileSystem.Write(c, in, data)
 		return status

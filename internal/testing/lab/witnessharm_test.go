@@ -58,6 +58,35 @@ func TestWitnessStalls(t *testing.T) {
 	})
 }
 
+// TestSlowWitness pulls a cord while each write to the witness takes 10 s, as on a busy backup server.
+func TestSlowWitness(t *testing.T) {
+	prereq.Long(t)
+	p := newWitnessPair(t, "vm1", "vm2")
+	p.form(t, `outage_timeout="180"`, `outage_timeout="40"`)
+	p.place(t, p.host1, p.guests[0])
+	p.place(t, p.host2, p.guests[1])
+	defer p.spared(t, p.host1, p.guests[0])()
+	defer keepsQuorum(t, p.host1)()
+	before := p.boots(t)
+
+	p.share.set(t, witnessSlow, p.Hosts...)
+	for _, h := range p.Hosts {
+		p.await(t, h, "has a slow witness", func(pairStatus) bool {
+			return logged(t, h, "cluster/qdiskd.log", "seconds to complete (10.") >= 2
+		})
+	}
+	pulled := pullCord(t, p.host2)
+	awaitMatch(t, p.host1, `(?s)Status: Quorate.*Offline`, "clustat")
+	if out := run(t, p.host1, "clusvcadm", "-Z", "vm:vm1"); !strings.Contains(out, "Success") {
+		t.Errorf("the survivor does not confirm a change: %s", out)
+	}
+	run(t, p.host1, "clusvcadm", "-U", "vm:vm1")
+	measured(t, "failure to first write", pulled, p.awaitGuests(t, p.host1, p.guests[1]))
+	if after := p.boots(t); after[0] != before[0] || after[1] != before[1]+1 {
+		t.Errorf("the guests have booted %v times, and %v before; want one restart of vm2", after, before)
+	}
+}
+
 // restartDaemons restarts each process that has a part in the leases, and then waits until unrenewed leases
 // would have ended the guests.
 func (p *witnessPair) restartDaemons(t *testing.T, hosts ...*Host) {
