@@ -58,7 +58,7 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 		return 1
 	}
 	getopt.Changing(c.stdout)
-	if err := c.copyFile(ctx, file, nodes, given['i']); err != nil {
+	if err := c.copyFile(ctx, file, nodes, given['i'], given['f']); err != nil {
 		fmt.Fprintf(c.stderr, "ccs_sync: %v\n", err)
 		return 1
 	}
@@ -70,8 +70,8 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 
 // copyFile copies a file unchanged to the given nodes. Unless `only` is true, copyFile also copies the file
 // to the nodes that the file lists. The copy is marked as a pending edit (not yet activated), unless the
-// whole cluster is known to be stopped.
-func (c *command) copyFile(ctx context.Context, file string, nodes []string, only bool) error {
+// whole cluster is known to be stopped. An outdated file is copied only if the user has `named` it.
+func (c *command) copyFile(ctx context.Context, file string, nodes []string, only, named bool) error {
 	data, err := conf.ReadFile(file)
 	if err != nil {
 		return err
@@ -96,6 +96,12 @@ func (c *command) copyFile(ctx context.Context, file string, nodes []string, onl
 		}
 	}
 	text := string(data)
+	marker := conf.ReadMarker(file)
+	if deliberate := named || marker.Pending(data) || marker.Installed(data); !deliberate {
+		if err := c.refuseOlder(ctx, reached, text); err != nil {
+			return err
+		}
+	}
 	c.lastRead = sum(text)
 	stopped := !only && len(missing) == 0 && !slices.ContainsFunc(reached, func(name string) bool { return mayRun(ctx, c.hosts[name].host) })
 	if err := c.install(ctx, reached, text, stopped); err != nil {
@@ -103,6 +109,24 @@ func (c *command) copyFile(ctx context.Context, file string, nodes []string, onl
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("cannot reach %s; check name resolution and SSH access, then run ccs_sync again", strings.Join(missing, ", "))
+	}
+	return nil
+}
+
+// refuseOlder returns an error if a later version than that of a text has been active on one of the nodes.
+func (c *command) refuseOlder(ctx context.Context, nodes []string, text string) error {
+	for _, name := range nodes {
+		m, ok := c.hosts[name].host.(*shellHost)
+		if !ok {
+			continue
+		}
+		p, err := m.past(ctx)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if version := p.olderThanActive(text); version != 0 {
+			return fmt.Errorf("the file has version %d, but version %d was active on %s; run ccs_sync there, or go back on purpose with ccs_sync -f FILE", version, p.Version, name)
+		}
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -171,10 +170,13 @@ func (c *command) understand(ctx context.Context, text string) (*etree.Element, 
 		return nil, refuse("Cluster configuration file specified is not in a valid xml format.")
 	}
 	// An edit would keep only the <cluster> element of another document, such as the definition of a VM.
-	if !c.q.has("ignore") && (root == nil || root.Parent() != nil || !c.valid(ctx, root)) {
+	if root == nil || root.Parent() != nil {
+		return nil, refuse("This file is no cluster.conf, because its root element is not <cluster>. Nothing was changed.")
+	}
+	if !c.q.has("ignore") && !c.valid(ctx, root) {
 		return nil, refuse("Cluster.conf file specified is not a valid cluster.conf file (use -i to ignore this error)")
 	}
-	return cmp.Or(root, empty("cluster")), nil
+	return root, nil
 }
 
 // store writes a configuration to the file given with -f, or else to the host. With --activate, a host's

@@ -52,7 +52,7 @@ var differences = []struct {
 		g.stderr = "warning: no node has a fence method: when one fails, its services stay down\n"
 	}},
 	{"other_root_addnode", "another document is not replaced", func(g *golden) {
-		g.stdout, g.exit = "Cluster.conf file specified is not a valid cluster.conf file (use -i to ignore this error)\n", 1
+		g.stdout, g.exit = "This file is no cluster.conf, because its root element is not <cluster>. Nothing was changed.\n", 1
 		g.files["cluster.conf"] = "0644\n" + g.in["cluster.conf"]
 	}},
 	{"h_stop_fails", "the reason is told, on stderr", func(g *golden) { g.stderr = "ccs: gfs2 is mounted\n" }},

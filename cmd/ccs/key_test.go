@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -63,6 +64,23 @@ func directoryNodes(t *testing.T, files map[string]string) func(line string) (in
 func content(file string) string {
 	data, _ := os.ReadFile(file)
 	return string(data)
+}
+
+func TestSyncSpreadsAnOlderFileOnlyIfItIsNamed(t *testing.T) {
+	directoryNodes(t, map[string]string{"n2/claim.json": `{"Cluster":"a","Version":99}`})
+	c := &command{stdout: io.Discard, stderr: io.Discard}
+	c.host = func(_ context.Context, name string) (host, error) {
+		h := here(strings.Replace(name, "localhost", "n1", 1) + "/cluster.conf")
+		h.stateDir, h.lastRead = filepath.Dir(h.conf), &c.lastRead
+		return h, nil
+	}
+	err := c.copyFile(t.Context(), "new.conf", nil, false, false)
+	if err == nil || !strings.Contains(err.Error(), "version 99 was active on n2") || content("n3/cluster.conf") != "" {
+		t.Errorf("without -f: %v; n3 has %q", err, content("n3/cluster.conf"))
+	}
+	if err := c.copyFile(t.Context(), "new.conf", nil, false, true); err != nil || content("n2/cluster.conf") != threeNodes {
+		t.Errorf("with -f: %v", err)
+	}
 }
 
 func TestKeyDistribution(t *testing.T) {

@@ -30,7 +30,6 @@ type ConfigEntry struct {
 	Version  int    `json:"version"`
 	Since    int64  `json:"since"`          // activation time on this node, in Unix seconds
 	Node     string `json:"node,omitempty"` // node that submitted it; empty if unknown, as at cmand startup
-	File     string `json:"file,omitempty"` // its absolute path, if this node has submitted it without a base
 	Size     int    `json:"size"`           // bytes
 	Nodes    int    `json:"nodes"`          // number of nodes
 	Services int    `json:"services"`       // number of services

@@ -25,15 +25,11 @@ import (
 // so their mode is 0600.
 type configHistory struct {
 	*link
-	o         *Options
-	proposed  rgmanager.Proposed // the latest proposed cluster.conf update; owned by the event loop
-	submitted submission         // the latest one of this node; owned by the event loop
-	changes   series             // keeps the background writes in order; owned by the event loop
-	mu        sync.Mutex         // guards the files
+	o        *Options
+	proposed rgmanager.Proposed // the latest proposed cluster.conf update; owned by the event loop
+	changes  series             // keeps the background writes in order; owned by the event loop
+	mu       sync.Mutex         // guards the files
 }
-
-// submission is a text that this node has proposed, and the value for wire.ConfigEntry.File.
-type submission struct{ text, file string }
 
 // keptConfigs is the number of configurations in the history.
 const keptConfigs = 50
@@ -66,9 +62,6 @@ func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 	if p := h.proposed; p.Text == text {
 		if n := h.conf().NodeByID(p.From); n != nil {
 			entry.Node = n.Name
-		}
-		if p.From == h.self && h.submitted.text == text {
-			entry.File = h.submitted.file
 		}
 	}
 	h.changes.run(files, func() {

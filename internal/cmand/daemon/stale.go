@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,19 +17,18 @@ import (
 //	An update whose base is not the active version is refused.
 //
 // A text without a known base may be a stale copy, or may restore a value on purpose. It is refused only if the kept
-// version that it resembles most is an earlier one, and it would stop a running service or drop a fence device. A file may
-// always undo what came from that same file.
+// version that it resembles most is an earlier one, and it would stop a running service or drop a fence device. The path
+// proves nothing, because all administrators use /etc/cluster/cluster.conf.
 
-const onPurpose = "Repeat the edit on the active configuration. To undo those changes on purpose, run ccs_tool update --force FILE."
-
-// checkBase returns why an update is refused, or else the changes that it undoes. `base` is as in wire.Client.UpdateFrom,
-// and `source` as wire.ConfigEntry.File.
-func (d *Daemon) checkBase(ctx context.Context, base, source string, next, active *conf.Document) (problem string, undone []string) {
+// checkBase returns why an update is refused, or else the changes that it undoes. `base` is as in wire.Client.UpdateFrom.
+func (d *Daemon) checkBase(ctx context.Context, base string, next, active *conf.Document) (problem string, undone []string) {
 	now, _ := active.Config()
 	version := d.versionOf(ctx, base)
 	if version == now.Version {
 		return "", nil
 	}
+	onPurpose := "Repeat the edit on the active configuration, which is in " + configFile(d.o.StateDir, fileOf(now.Version)) +
+		".\nTo undo those changes on purpose, run ccs_tool update --force FILE."
 	if version != 0 {
 		var later []conf.Change
 		if earlier := d.keptDocument(ctx, version); earlier != nil {
@@ -44,12 +44,23 @@ func (d *Daemon) checkBase(ctx context.Context, base, source string, next, activ
 	}
 	earlier, _ := nearest.Config()
 	c, _ := next.Config()
-	harms := slices.ContainsFunc(changes, stops) || c.DropsFencing(earlier, now)
-	if harms && !d.cameFrom(source, earlier.Version, now.Version) {
+	if slices.ContainsFunc(changes, stops) || c.DropsFencing(earlier, now) {
 		return fmt.Sprintf("This text may be a copy of version %d, but version %d is active. It would stop a running service or drop a fence device, because it would undo:\n%s%s",
 			earlier.Version, now.Version, listed(describe(changes, now)), onPurpose), nil
 	}
 	return "", describe(changes, now)
+}
+
+// takeLostEdit names once the changes of an edit of this node's cluster.conf that an update has replaced. Its author may
+// be about to activate the file, which no longer has them.
+func (d *Daemon) takeLostEdit() (warnings []string) {
+	lost, _ := os.ReadFile(conf.LostEditFile(d.o.Config)) // it exists only after such a loss
+	os.Remove(conf.LostEditFile(d.o.Config))              // a notice that stays is only repeated
+	for change := range strings.Lines(string(lost)) {
+		warnings = append(warnings, fmt.Sprintf("warning: an update has replaced an edit that was never activated: %s; it is saved as %s",
+			strings.TrimSpace(change), conf.ReplacedEditFile(d.o.Config)))
+	}
+	return warnings
 }
 
 // versionOf returns the version that a base names, or 0 if it is the sum of no kept text.
@@ -88,19 +99,6 @@ func (d *Daemon) nearestVersion(ctx context.Context, next, active *conf.Document
 		}
 	}
 	return nearest
-}
-
-// cameFrom reports whether all updates after a version were submitted from one file of this node.
-func (d *Daemon) cameFrom(file string, after, active int) bool {
-	entries, _ := configEntries(d.o.StateDir)
-	last := 0
-	for _, e := range entries {
-		if e.Version > after && e.File != file {
-			return false
-		}
-		last = e.Version
-	}
-	return file != "" && last == active
 }
 
 // keptEntries returns the history, the latest version first.

@@ -33,7 +33,7 @@ func TestStaleUpdate(t *testing.T) {
 		"a stopped service":       {config(3, 2, a+`<vm name="b" autostart="0"/>`), 2, "", "c", "", "vm:b added"},
 		"a running service":       {running, 1, "", "/root/a.conf", "would undo:\n  vm:b added\n", ""},
 		"a fence device":          {device(config(3, 2, a)), 2, "", "c", "would undo:\n  fencedevice pdu added\n", ""},
-		"the same file":           {running, 1, "", "/root/b.conf", "", "vm:b added"},
+		"the same file":           {running, 1, "", "/root/b.conf", "would undo:\n  vm:b added\n", ""},
 		"that name on other node": {running, 2, "", "/root/b.conf", "may be a copy of version 1", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,4 +97,19 @@ func TestOneOfTwoUpdatesOnOneBase(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An administrator edits cluster.conf by hand, and a colleague's update overwrites it before ccs_tool update runs.
+func TestUpdateOfTheOwnFileNamesTheReplacedEdit(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		c.Write(config(3, 2, `<vm name="a"/><vm name="mine"/>`), 2)
+		push(t, c, 1, 2, `<vm name="a" max_restarts="3"/>`)
+		c.Pass(10 * time.Second)
+		for _, named := range []bool{true, false} {
+			got, err := c.Node(2).Update(t.Context(), "", c.ConfigFile(2), []byte(config(3, 2, `<vm name="a" max_restarts="3"/>`)))
+			if err != nil || strings.Contains(strings.Join(got.Warnings, "\n"), "never activated: vm:mine added") != named {
+				t.Errorf("%+v, %v; want the edit named: %v", got, err, named)
+			}
+		}
+	})
 }

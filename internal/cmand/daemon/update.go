@@ -26,10 +26,7 @@ func (d *Daemon) Update(ctx context.Context, base, file string, text []byte) (wi
 // update is Update for a file that may release a VM.
 func (d *Daemon) update(ctx context.Context, base, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error) {
 	d.awaitKeyChange(ctx)
-	source := ""
-	if base == "" && filepath.IsAbs(file) {
-		source = file
-	}
+	ownFile := base == "" && filepath.Base(file) == filepath.Base(d.o.Config)
 	base = cmp.Or(base, conf.ReadMarker(d.o.Config).Base(text))
 	text = conf.Portable(text)
 	doc, err := conf.Parse(file, text)
@@ -53,6 +50,9 @@ func (d *Daemon) update(ctx context.Context, base, file string, text []byte, rel
 	}
 	faults.Sort()
 	var errs, warnings []string
+	if ownFile {
+		warnings = d.takeLostEdit()
+	}
 	if err := c.Runnable(); err != nil && len(faults.Errors()) == 0 {
 		errs = append(errs, file+": "+err.Error())
 	}
@@ -70,14 +70,13 @@ func (d *Daemon) update(ctx context.Context, base, file string, text []byte, rel
 	var undone []string
 	if follows {
 		var problem string
-		problem, undone = d.checkBase(ctx, base, source, doc, v.document)
+		problem, undone = d.checkBase(ctx, base, doc, v.document)
 		if problem != "" {
 			return wire.UpdateAnswer{From: v.active.Version, To: c.Version, Problem: problem}, nil
 		}
 	}
 	by := server.Caller(ctx)
 	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		d.submitted = submission{string(text), source}
 		proposed := rgmanager.Proposed{ID: id, From: d.self, At: now(), By: d.userAtNode(by), Text: string(text), Base: v.active.Version}
 		if release != nil {
 			return rgmanager.ReleaseProposed{Proposed: proposed, Release: *release}

@@ -205,6 +205,14 @@ func (e *editors) newValue() factEdit {
 func (e *editors) run(h *Host, script string) (ok bool, output string) {
 	out := try(e.t, h, "sh", "-ec", script)
 	e.t.Logf("%s# %s\n%s%sexit status %d", h.Name, script, out.Stdout, out.Stderr, out.Exit)
+	if _, lost, warns := strings.Cut(out.Stderr, "warning: an update has replaced an edit"); warns {
+		for _, subject := range e.missing(h) {
+			if strings.Contains(lost, subject+" ") || strings.Contains(lost, "overwritten from another node") {
+				delete(e.pending[h], subject)
+				e.counts["reported as lost"]++
+			}
+		}
+	}
 	return out.Exit == 0, out.Stdout + out.Stderr
 }
 

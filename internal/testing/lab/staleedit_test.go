@@ -256,7 +256,9 @@ func TestEditingHabits(t *testing.T) {
 			wantExit(t, c.host1, generate(""), 0, "undone an earlier change", "post_join_delay 120 -> "+value)
 			wantExit(t, c.host1, generate(`s|</rm>|<service name="`+name+`"/>&|`), 0, "!undone")
 			awaitStarted(t, c.host1, "service:"+name)
-			wantExit(t, c.host1, generate(""), 0, "service:"+name)
+			wantExit(t, c.host1, generate(""), 1, "would undo", "service:"+name+" added") // a colleague's stale copy looks the same
+			awaitStarted(t, c.host1, "service:"+name)
+			wantExit(t, c.host1, "clusvcadm -d "+name+"; "+generate(""), 0, "service:"+name)
 			c.wantActive(t, `post_join_delay="120"`, "!"+name)
 			c.wantNothingLost(t)
 		})
