@@ -7,7 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A node that was offline when a VM was added may run that VM. Neither its watchdog nor the stop of its cmand ends it.
+// A node that was offline when a VM was added may run that VM. Neither its watchdog nor the stop of its cmand ends it,
+// and a host that has announced its shutdown can take minutes to stop its unmanaged guests.
 //
 //	An added VM first starts when every node has reported it absent, or is off.
 //

@@ -143,14 +143,15 @@ func TestAddedVMAwaitsAnAbsentNode(t *testing.T) {
 		then     func(*trio)
 		starts   bool
 	}{
-		"it is silent":                {false, answers(FindingNone), false},
-		"its cmand is stopped":        {false, answers(FindingStopped), false},
-		"its BMC reports it off":      {false, answers(FindingOff), true},
-		"it has shut down":            {true, answers(FindingNone), true},
-		"it has shut down and booted": {true, answers(FindingGuests), false},
-		"it returns":                  {false, func(c *trio) { c.view(0, 1, 2, 3) }, true},
-		"fence_ack_manual":            {false, func(c *trio) { c.step(Acknowledged{From: 1, Node: 3, Incarnation: c.Incarnation(3)}) }, true},
-		"an enable":                   {false, func(c *trio) { c.step(Request{ID: "1", From: 1, Verb: cluster.Enable, Service: "vm:b"}) }, false},
+		"it is silent":                  {false, answers(FindingNone), false},
+		"its cmand is stopped":          {false, answers(FindingStopped), false},
+		"its BMC reports it off":        {false, answers(FindingOff), true},
+		"it may still be shutting down": {true, answers(FindingNone), false},
+		"it has shut down":              {true, answers(FindingOff), true},
+		"it has shut down and booted":   {true, answers(FindingGuests), false},
+		"it returns":                    {false, func(c *trio) { c.view(0, 1, 2, 3) }, true},
+		"fence_ack_manual":              {false, func(c *trio) { c.step(Acknowledged{From: 1, Node: 3, Incarnation: c.Incarnation(3)}) }, true},
+		"an enable":                     {false, func(c *trio) { c.step(Request{ID: "1", From: 1, Verb: cluster.Enable, Service: "vm:b"}) }, false},
 	} {
 		c := newTrio(t, NewestProtocol)
 		c.leave(k.shutDown)
@@ -223,7 +224,8 @@ func TestDowngradeForgetsEvidence(t *testing.T) {
 	c.replaceHost("new")
 	c.leave(true)
 	c.addVM()
-	if i := c.Intent(); len(i.Unasked["vm:b"]) == 0 || len(i.Installations[3]) != 2 || !c.node(3).WasOff {
+	c.node(3).WasOff = true
+	if i := c.Intent(); len(i.Unasked["vm:b"]) == 0 || len(i.Installations[3]) != 2 {
 		t.Fatalf("the intent is %+v; want a wait and a replacement", i)
 	}
 	c.protocol = 18

@@ -72,13 +72,16 @@ func TestAddedBesideAnAbsentHost(t *testing.T) {
 		must(t, absent.PowerOff())
 		late.awaitWrite(t, vmDeadline, time.Time{}, nil)
 	})
-	p.step(t, "a host that has shut down delays nothing, even without its BMC", func(t *testing.T) {
+	p.step(t, "a host that has announced its shutdown may still run the guest", func(t *testing.T) {
 		p.bringUp(t, absent)
 		p.awaitWhole(t)
 		shutDown(t, absent)
 		awaitScript(t, absent, "! pidof cmand")
 		pullCord(t, absent)
 		add(t, halted)
+		awaitCheck(t, p.host2, waits)
+		p.wantCopies(t, halted.name, 0)
+		shell(t, p.host1, "echo absolutely | fence_ack_manual "+absent.ClusterName())
 		halted.awaitWrite(t, vmDeadline, time.Time{}, nil)
 	})
 }

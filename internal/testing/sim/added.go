@@ -109,10 +109,7 @@ func (h *host) evidentlyOff(added int64) bool {
 	if h.powered {
 		return false
 	}
-	since := h.offAt
-	if sawShutdown := h.shutDownAt == h.offAt && s.formedAt < h.offAt; !sawShutdown {
-		since = max(since, h.powerHiddenAt)
-	}
+	since := max(h.offAt, h.powerHiddenAt)
 	return since < added || s.now-since > inquiryTime
 }
 

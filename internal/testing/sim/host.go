@@ -76,7 +76,6 @@ type host struct {
 	hangs         int64     // until then its corosync and its cmand get no processor
 
 	activeFile    string // the cluster.conf that its cmand has activated last
-	shutDownAt    int64  // when it last left a quorum in order to shut down
 	powerHiddenAt int64  // see notePowerHidden
 	withoutCmand  bool   // it has booted, and cmand has not started since
 	memberInBoot  int    // the latest of its Boots in which it was in a quorum

@@ -360,9 +360,6 @@ func (p *process) end(err error) {
 	if left {
 		h.disk.record.Clean = true
 		h.leftIsolated, h.leftUnheard = p.leavesIsolated(), p.leavesUnheard()
-		if h.shutdown && p.released && p.hasQuorum() {
-			h.shutDownAt = s.now
-		}
 	} else {
 		for _, o := range p.tasks {
 			o.cancel()
