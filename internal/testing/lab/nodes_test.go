@@ -44,7 +44,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	watches := map[string]*Watch{"vm1": s.Watch("vm1"), "vm2": s.Watch("vm2")}
 
 	s.version = 2
-	s.push(t, s.Hosts, "ccs_tool", "update", confFile)
+	s.push(t, s.Hosts, "cman_tool", "version", "-r")
 	awaitNodes(t, two, "host1 host2 (host3)", "votes 2 of 3, quorum 2, Quorate")
 
 	if err := host3.Start(t.Context(), "cmand"); err != nil {
@@ -55,7 +55,7 @@ func TestNodesComeAndGo(t *testing.T) {
 
 	run(t, host3, "pkill", "-TERM", "-x", "cmand")
 	awaitNodes(t, two, "host1 host2 (host3)", "votes 2 of 3, quorum 2, Quorate")
-	s.push(t, two, "cman_tool", "version", "-r")
+	s.push(t, two, "ccs_tool", "update", "--force", confFile) // it undoes the last update, and drops a fence device
 	awaitNodes(t, two, "host1 host2", "votes 2 of 2, quorum 1, 2Node Quorate")
 	s.sameFile(t, two)
 

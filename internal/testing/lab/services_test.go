@@ -109,7 +109,7 @@ func TestServices(t *testing.T) {
 			if err := s.host1.WriteFile("/root/next.conf", update.text, 0o640); err != nil {
 				t.Fatal(err)
 			}
-			run(t, s.host1, "ccs_tool", "update", "/root/next.conf")
+			run(t, s.host1, "ccs_tool", "update", "--force", "/root/next.conf") // the second one undoes the first
 			eventually(t, 30*time.Second, update.service+" is started", func() string {
 				if out := try(t, s.host1, "clusvcadm", "-e", update.service, "-m", update.to.ClusterName()); out.Exit != 0 {
 					return out.Stdout

@@ -30,7 +30,7 @@ func (c *vmCluster) updateVMs(t *testing.T, vms string) {
 	t.Helper()
 	c.vms = vms
 	must(t, c.host1.WriteFile("/root/next.conf", c.conf(), 0o640))
-	run(t, c.host1, "ccs_tool", "update", "/root/next.conf")
+	run(t, c.host1, "ccs_tool", "update", "--force", "/root/next.conf") // some cases undo the previous update
 }
 
 // awaitRecord waits until the current record on h matches a pattern, without asking for it.
