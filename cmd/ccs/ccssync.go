@@ -96,8 +96,7 @@ func (c *command) copyFile(ctx context.Context, file string, nodes []string, onl
 		}
 	}
 	text := string(data)
-	marker := conf.ReadMarker(file)
-	if deliberate := named || marker.Pending(data) || marker.Installed(data); !deliberate {
+	if !named && !conf.ReadMarker(file).Describes(data) {
 		if err := c.refuseOlder(ctx, reached, text); err != nil {
 			return err
 		}
@@ -109,24 +108,6 @@ func (c *command) copyFile(ctx context.Context, file string, nodes []string, onl
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("cannot reach %s; check name resolution and SSH access, then run ccs_sync again", strings.Join(missing, ", "))
-	}
-	return nil
-}
-
-// refuseOlder returns an error if a later version than that of a text has been active on one of the nodes.
-func (c *command) refuseOlder(ctx context.Context, nodes []string, text string) error {
-	for _, name := range nodes {
-		m, ok := c.hosts[name].host.(*shellHost)
-		if !ok {
-			continue
-		}
-		p, err := m.past(ctx)
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		if version := p.olderThanActive(text); version != 0 {
-			return fmt.Errorf("the file has version %d, but version %d was active on %s; run ccs_sync there, or go back on purpose with ccs_sync -f FILE", version, p.Version, name)
-		}
 	}
 	return nil
 }

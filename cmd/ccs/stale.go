@@ -66,8 +66,7 @@ func (c *command) beginEdit(ctx context.Context) error {
 		return err
 	}
 	c.base = p.marker.Base([]byte(text))
-	deliberate := p.marker.Pending([]byte(text)) || p.marker.Installed([]byte(text))
-	if version := p.olderThanActive(text); version != 0 && !deliberate {
+	if version := p.olderThanActive(text); version != 0 && !p.marker.Describes([]byte(text)) {
 		return fmt.Errorf("%s on %s has version %d, but version %d was active there; copy %s/config/%[4]d.conf over it, or go back on purpose with ccs_tool rollback or ccs_sync -f",
 			m.conf, m.name, version, p.Version, m.stateDir)
 	}
@@ -80,9 +79,8 @@ func (m *shellHost) takeLostEdit(ctx context.Context) string {
 	return lost
 }
 
-// refuseStale returns an error if writing a text to the nodes would undo a version that one of them has had. cmand makes
-// that check for an activation.
-func (c *command) refuseStale(ctx context.Context, nodes []string, text string) error {
+// checkPasts returns the first error of `check` for the past of a reachable node.
+func (c *command) checkPasts(ctx context.Context, nodes []string, check func(node string, p past) error) error {
 	for _, name := range nodes {
 		h, _ := c.reach(ctx, name) // the write reports an unreachable node
 		m, ok := h.(*shellHost)
@@ -93,12 +91,33 @@ func (c *command) refuseStale(ctx context.Context, nodes []string, text string) 
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		staleBase := p.kept[c.base] != 0 && p.kept[c.base] < p.Version
-		if staleBase || c.q.has("activate") && p.olderThanActive(text) != 0 {
-			return fmt.Errorf("this text would undo version %d, which has been active on %s; repeat the edit there, or go back on purpose with ccs_sync -f", p.Version, name)
+		if err := check(name, p); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// refuseStale returns an error if writing a text to the nodes would undo a version that one of them has had. cmand makes
+// that check for an activation.
+func (c *command) refuseStale(ctx context.Context, nodes []string, text string) error {
+	return c.checkPasts(ctx, nodes, func(node string, p past) error {
+		staleBase := p.kept[c.base] != 0 && p.kept[c.base] < p.Version
+		if staleBase || c.q.has("activate") && p.olderThanActive(text) != 0 {
+			return fmt.Errorf("this text would undo version %d, which has been active on %s; repeat the edit there, or go back on purpose with ccs_sync -f", p.Version, node)
+		}
+		return nil
+	})
+}
+
+// refuseOlder returns an error if a later version than that of a text has been active on one of the nodes.
+func (c *command) refuseOlder(ctx context.Context, nodes []string, text string) error {
+	return c.checkPasts(ctx, nodes, func(node string, p past) error {
+		if version := p.olderThanActive(text); version != 0 {
+			return fmt.Errorf("the file has version %d, but version %d was active on %s; run ccs_sync there, or go back on purpose with ccs_sync -f FILE", version, p.Version, node)
+		}
+		return nil
+	})
 }
 
 // namePendingEdit explains a failure that an edit of the host's cluster.conf may have caused, if that is not active.

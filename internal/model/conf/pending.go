@@ -39,6 +39,9 @@ func (m Marker) Pending(text []byte) bool { return slices.Contains(m, Sum(text))
 // Installed reports whether a text is meant for the next start.
 func (m Marker) Installed(text []byte) bool { return slices.Contains(m, "installed="+Sum(text)) }
 
+// Describes reports whether ccs has written a text, which is then older than the active one only on purpose.
+func (m Marker) Describes(text []byte) bool { return m.Pending(text) || m.Installed(text) }
+
 // Base returns the Sum of the configuration from which a text was derived, as far as that is known.
 func (m Marker) Base(text []byte) string {
 	for _, word := range m {

@@ -155,7 +155,7 @@ func TestCcs(t *testing.T) {
 	awaitNodes(t, s.Hosts, all, votes)
 	for _, h := range s.Hosts {
 		if now := strings.TrimSpace(run(t, h, "ccs_tool", "query", "/cluster/@config_version")); now != "1" {
-			t.Errorf("%s goes by version %s; want 1", h.Name, now)
+			t.Errorf("%s uses version %s; want 1", h.Name, now)
 		}
 	}
 }
