@@ -3,7 +3,7 @@
 #
 # Builds the disks of the stock hosts of `make test-long` in /var/cache/fangnetz/RELEASE: three
 # stock Debian hosts with libvirt, QEMU, corosync and fence agents, and a VM for them to run.
-# The packages in their /var/cache/servers, /var/cache/multipath and /var/cache/pacemaker are not installed.
+# The packages in their /var/cache/servers, /var/cache/multipath, /var/cache/pacemaker and /var/cache/backup are not installed.
 # Needs root. Existing images are reused; remove the directory to get newer packages.
 set -euo pipefail
 
@@ -31,10 +31,11 @@ tree=$(mktemp -d "$cache/tree.XXXXXX")
 trap 'rm -rf "$tree"' EXIT
 chmod 755 "$tree"
 mmdebstrap --mode=root --variant=important --include="$(IFS=,; echo "${host[*]}")" \
-	--customize-hook='mkdir -p "$1/var/cache/servers/partial" "$1/var/cache/multipath/partial" "$1/var/cache/pacemaker/partial"' \
+	--customize-hook='mkdir -p "$1/var/cache/servers/partial" "$1/var/cache/multipath/partial" "$1/var/cache/pacemaker/partial" "$1/var/cache/backup/partial"' \
 	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/servers" postgresql resource-agents' \
 	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/multipath" multipath-tools' \
 	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/pacemaker" pacemaker pacemaker-cli-utils resource-agents libxml2-utils sbd' \
+	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/backup" postfix bsd-mailx virtnbdbackup' \
 	--aptopt='APT::Install-Recommends "false"' --aptopt='Acquire::Languages "none"' "$release" "$tree"
 
 # The lab's way in, as an administrator's key that the installer was given.
