@@ -47,7 +47,7 @@ func parseNetworks(list string, links netlink.Links, own netip.Addr) (all []Netw
 			continue
 		}
 		link, _ := links.Named(words[1])
-		cards[p.Addr()] = card(links, link)
+		cards[p.Addr()] = links.Cards(link)[0].Name
 		if p.Addr().Is4() != own.Is4() || p.Contains(own) {
 			continue
 		}
@@ -66,17 +66,6 @@ func parseNetworks(list string, links netlink.Links, own netip.Addr) (all []Netw
 		}
 	}
 	return all
-}
-
-// card returns the card or bond below a link.
-func card(all netlink.Links, l netlink.Link) string {
-	if uplinks := all.Uplinks(l); len(uplinks) > 0 {
-		return card(all, uplinks[0])
-	}
-	if parent, found := all.Named(l.Parent); found && l.Kind == "vlan" {
-		return card(all, parent)
-	}
-	return l.Name
 }
 
 func loginsVia(ctx context.Context, addresses map[string]string) (a Answer) {

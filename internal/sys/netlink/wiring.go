@@ -44,6 +44,20 @@ func (all Links) wiring(l Link, depth int) Wiring {
 	return Wired
 }
 
+// Cards returns the cards and bonds below a link, or the link itself if it is not known to be stacked on another.
+func (all Links) Cards(l Link) (cards Links) {
+	if parent, found := all.Named(l.Parent); found && (l.Kind == "vlan" || l.Kind == "macvlan") {
+		return all.Cards(parent)
+	}
+	for _, uplink := range all.Uplinks(l) {
+		cards = append(cards, all.Cards(uplink)...)
+	}
+	if cards == nil {
+		return Links{l}
+	}
+	return cards
+}
+
 // ofGuest reports whether a port is known to lead to a VM or a container. libvirt derives the address of a tap from
 // the guest's, which begins with 52:54:00 by default.
 func (l Link) ofGuest() bool {
