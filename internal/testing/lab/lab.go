@@ -35,7 +35,8 @@ type Lab struct {
 	// DerivedKey keeps Host.Start from giving a host a corosync key. cmand then changes the key some seconds after the start.
 	DerivedKey bool
 
-	clock   slowClock      // of QEMU hosts
+	clock   slowClock // of QEMU hosts
+	direct  directCable
 	power   net.Listener   // serves the chassis programs of the BMCs
 	daemons []*exec.Cmd    // the rack's daemons: BMCs and storage
 	wg      sync.WaitGroup // connections to power, and the boots that they started

@@ -12,10 +12,12 @@ import (
 )
 
 // withAltNames returns the edits that make the public network the second link, as ccs --setup --second-link does.
-func withAltNames(hosts []*Host) (edits []string) {
+func withAltNames(hosts []*Host) []string { return altNamesOn(Public, hosts) }
+
+func altNamesOn(link Link, hosts []*Host) (edits []string) {
 	for _, h := range hosts {
 		id := fmt.Sprintf(`nodeid="%d">`, h.number)
-		edits = append(edits, id, id+`<altname name="`+h.Address(Public)+`"/>`)
+		edits = append(edits, id, id+`<altname name="`+h.Address(link)+`"/>`)
 	}
 	return edits
 }

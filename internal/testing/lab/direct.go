@@ -1,0 +1,62 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+)
+
+// directCable is the state of the cluster network after [Lab.UseDirectCable].
+type directCable struct {
+	mu     sync.Mutex // lock it after the locks of a host
+	used   bool
+	pulled bool
+}
+
+// UseDirectCable replaces the switch of the cluster network with a cable between host1 and host2, which must be off.
+// The cable carries every frame. Both ends lose the carrier when a host is off, or after [Host.Cut] of either.
+//
+// The cable remains a bridge with two ports, so that it also fits the tap devices of QEMU hosts.
+func (l *Lab) UseDirectCable() {
+	l.direct.mu.Lock()
+	defer l.direct.mu.Unlock()
+	l.direct.used = true
+}
+
+// pullDirectCable records a Cut or Mend, and reports whether it concerns a direct cable.
+func (l *Lab) pullDirectCable(link Link, pulled bool) bool {
+	l.direct.mu.Lock()
+	defer l.direct.mu.Unlock()
+	concerned := l.direct.used && link == Cluster
+	if concerned {
+		l.direct.pulled = pulled
+	}
+	return concerned
+}
+
+// followDirectCable sets the ports of a direct cable, after its state or that of a host has changed.
+func (l *Lab) followDirectCable(ctx context.Context) error {
+	l.direct.mu.Lock()
+	defer l.direct.mu.Unlock()
+	if !l.direct.used {
+		return nil
+	}
+	exists := func(h *Host) bool {
+		_, err := net.InterfaceByName(h.port(Cluster))
+		return err == nil
+	}
+	carrier := !l.direct.pulled && exists(l.Hosts[0]) && exists(l.Hosts[1])
+	for i, h := range l.Hosts {
+		state := "down"
+		if carrier && i < 2 {
+			state = "up"
+		}
+		const linkLocalFrames = 0xfffd // all but flow control, which Linux never forwards
+		lines := fmt.Sprintf("link set %s type bridge_slave group_fwd_mask %d\nlink set %[1]s %[3]s\n", h.port(Cluster), linkLocalFrames, state)
+		if err := ip(ctx, lines); err != nil && exists(h) {
+			return err
+		}
+	}
+	return nil
+}
