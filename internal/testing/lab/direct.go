@@ -35,26 +35,28 @@ func (l *Lab) pullDirectCable(link Link, pulled bool) bool {
 	return concerned
 }
 
-// followDirectCable sets the ports of a direct cable, after its state or that of a host has changed.
-func (l *Lab) followDirectCable(ctx context.Context) error {
+// followDirectCable sets the ports of a direct cable, after its state or that of the host has changed. Another host's
+// port may be incomplete, and that host then repeats the call.
+func (h *Host) followDirectCable(ctx context.Context) error {
+	l := h.lab
 	l.direct.mu.Lock()
 	defer l.direct.mu.Unlock()
 	if !l.direct.used {
 		return nil
 	}
-	exists := func(h *Host) bool {
-		_, err := net.InterfaceByName(h.port(Cluster))
+	exists := func(of *Host) bool {
+		_, err := net.InterfaceByName(of.port(Cluster))
 		return err == nil
 	}
 	carrier := !l.direct.pulled && exists(l.Hosts[0]) && exists(l.Hosts[1])
-	for i, h := range l.Hosts {
+	for i, each := range l.Hosts {
 		state := "down"
 		if carrier && i < 2 {
 			state = "up"
 		}
 		const linkLocalFrames = 0xfffd // all but flow control, which Linux never forwards
-		lines := fmt.Sprintf("link set %s type bridge_slave group_fwd_mask %d\nlink set %[1]s %[3]s\n", h.port(Cluster), linkLocalFrames, state)
-		if err := ip(ctx, lines); err != nil && exists(h) {
+		lines := fmt.Sprintf("link set %s type bridge_slave group_fwd_mask %d\nlink set %[1]s %[3]s\n", each.port(Cluster), linkLocalFrames, state)
+		if err := ip(ctx, lines); err != nil && each == h && exists(h) {
 			return err
 		}
 	}

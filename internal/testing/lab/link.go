@@ -94,7 +94,7 @@ func (h *Host) plugIn(ctx context.Context, pid int) error {
 			port, l.device, i, h.number, pid, port, l.bridge, state)
 		fmt.Fprintf(&inside, "addr add %s/24 dev %s\nlink set %s up\n", h.Address(Link(i)), l.device, l.device)
 	}
-	if err := errors.Join(ip(ctx, outside.String()), h.lab.followDirectCable(ctx)); err != nil {
+	if err := errors.Join(ip(ctx, outside.String()), h.followDirectCable(ctx)); err != nil {
 		return err
 	}
 	return ip(ctx, inside.String(), "nsenter", "-n", "-t", fmt.Sprint(pid), "--")
@@ -105,7 +105,7 @@ func (h *Host) unplug() {
 	for i := range virtualHostNICs {
 		_ = ip(context.Background(), "link del "+h.nicPort(i)+"\n")
 	}
-	_ = h.lab.followDirectCable(context.Background())
+	_ = h.followDirectCable(context.Background())
 }
 
 // Cut unplugs the host's cable on the link, so its interface loses the carrier. The cable
@@ -117,7 +117,7 @@ func (h *Host) Mend(ctx context.Context, l Link) error { return h.setCut(ctx, l,
 
 func (h *Host) setCut(ctx context.Context, l Link, cut bool, state string) error {
 	if h.lab.pullDirectCable(l, cut) {
-		return h.lab.followDirectCable(ctx)
+		return h.followDirectCable(ctx)
 	}
 	h.cabling.Lock()
 	defer h.cabling.Unlock()

@@ -115,7 +115,7 @@ func (h *Host) startQEMU(ctx context.Context) error {
 		args = append(args, "-netdev", fmt.Sprintf("tap,id=%s,ifname=%s,script=no,downscript=no", l.device, port),
 			"-device", fmt.Sprintf("virtio-net-pci,romfile=,netdev=%s,mac=52:54:00:0a:%02x:%02x", l.device, i, h.number))
 	}
-	if err := errors.Join(ip(ctx, cables.String()), h.lab.followDirectCable(ctx), os.MkdirAll(root, 0o755)); err != nil {
+	if err := errors.Join(ip(ctx, cables.String()), h.followDirectCable(ctx), os.MkdirAll(root, 0o755)); err != nil {
 		return err
 	}
 	console, err := os.OpenFile(filepath.Join(h.Logs(), "console"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
