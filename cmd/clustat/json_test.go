@@ -13,10 +13,10 @@ import (
 var omittedFromJSON = []string{
 	"Status.Local", "Status.ConfigReadable", "Status.WaitingCause", "Status.KeptUntil", "Status.EndedAt", "Status.OutageProblem",
 	"Status.LinksDown", "Status.Lasting", "Status.KeptRecords",
-	"Manager.MemberRefusal", "Manager.MixedReleases",
+	"Manager.MemberRefusal", "Manager.MixedReleases", "Manager.StopMigrates",
 	"Member.Known", "Member.Damage", "Member.NeededForQuorum", "Member.LeftRunning",
 	"Service.Manual", "Service.MaxRestarts", "Service.Discrepancy", "Service.FailedResources", "Service.AwaitsCapacity",
-	"Service.AwaitedNode", "Service.RestartsAt", "Service.Stranded", "Service.StrandedBy", "Service.VMs",
+	"Service.AwaitedNode", "Service.RestartsAt", "Service.Stranded", "Service.StrandedBy", "Service.VMs", "Service.Domain",
 	"Fencing.Wait", "Fencing.NoDevice", "Fencing.Running",
 }
 

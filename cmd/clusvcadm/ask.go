@@ -24,6 +24,9 @@ func (c *command) ask(ctx context.Context, q options) int {
 		q.service = known(st, q.service)
 	}
 	a := wire.Action{Verb: q.verb, Service: q.service, ByDomain: q.byDomain, DryRun: q.dryRun}
+	if q.verb == cluster.Enable && q.worded && q.target == nil && st.Service(q.service).Domain != "" {
+		a.ByDomain = true // only -e prefers the local node to the failover domain, as in RHCS
+	}
 	if q.verb == cluster.Migrate && q.target == nil {
 		node, err := c.migrationTarget(ctx, st, q.service)
 		if err != nil {

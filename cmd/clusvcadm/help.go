@@ -9,7 +9,7 @@ var help = getopt.Help{
 		"--hold VM [--hold-timeout SECONDS] -- COMMAND...", "--move-disk VM [--disk DISK] --to PATH [OPTION...]"},
 	Options: []getopt.Item{
 		{"", "Daily actions"},
-		{"-e, --start SERVICE", "enable and start the service, by default on this node"},
+		{"-e, --start SERVICE", "enable and start the service; only --start follows its failover domain"},
 		{"-d, --shutdown SERVICE", "stop and disable the service; also clears the failed state"},
 		{"-R, --restart SERVICE", "restart the service on its current node"},
 		{"-M, --migrate VM", "live-migrate a VM to the best node, or to that of -m"},

@@ -34,6 +34,8 @@ var changedDecisions = []struct{ release, change, files string }{
 	{"0.12.0", "with two_node, a node that starts alone waits for its peer", `0.1.0/boot_after_fence 0.1.0/boot_alone
 		0.1.0/boot_together 0.3.0/boot_after_fence 0.5.0/peer_joins_before_a_start`},
 	{"0.12.0", "an update does not repeat a stop in progress", "0.2.0/meanwhile 0.3.0/meanwhile 0.5.0/meanwhile"},
+	{"0.12.0", "shutdown_policy=migrate applies to a stop of cmand", "0.2.0/shutdown_migrate"},
+	{"0.12.0", "a node with room comes first", "0.3.0/rebalance_and_protection"},
 }
 
 // The files in testdata/RELEASE stand for users' scenarios, and must never be edited. Each is stored under the first

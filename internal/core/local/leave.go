@@ -8,12 +8,10 @@ import (
 
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/model/conf"
 )
 
-// Leave starts a graceful departure: this node's services are stopped, so that other nodes start them.
-// `host` is true if the host is shutting down. The configured shutdown policy then decides what happens to
-// the services.
+// Leave starts a graceful departure: this node's services migrate or stop, as the shutdown policy says.
+// `host` is true if the host is shutting down.
 func (c *Core) Leave(now time.Time, host bool) []Effect {
 	c.begin(now)
 	c.leaving, c.hostShutdown = true, host
@@ -95,7 +93,7 @@ func (c *Core) setLeaveDeadline() {
 		}
 		if evacuating {
 			wait += rgmanager.LongestEvacuation
-		} else if c.hostShutdown && c.Conf().ShutdownPolicy == conf.ShutdownMigrate {
+		} else if m.MigratesFrom(c.local) {
 			wait += c.Conf().ShutdownTimeout
 		}
 	}

@@ -17,8 +17,8 @@ type Facts interface {
 	Fitness(cluster.NodeID) Fitness
 	// Peers counts the other members of the service's anti-affinity group on a node.
 	Peers(cluster.NodeID) int
-	// Memory returns the memory utilization that a node would have with the service added. It returns 0
-	// if placement by free memory is off.
+	// Memory returns the memory utilization that a node would have with the service added. Unless placement
+	// by free memory is on, it returns 0 for a node that has room.
 	Memory(cluster.NodeID) int64
 }
 
@@ -98,12 +98,22 @@ func Move(s Service, f Facts, candidates, online cluster.NodeIDs) cluster.NodeID
 	return target.Node
 }
 
-// Start chooses where to start a service among equally suitable nodes, or returns 0 if the service must wait
+// WithRoom returns the nodes whose memory is no reason to avoid them, or all nodes if there is no such node.
+func WithRoom(f Facts, ids cluster.NodeIDs) cluster.NodeIDs {
+	roomy := slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return f.Memory(id) > 0 })
+	if len(roomy) == 0 {
+		return ids
+	}
+	return roomy
+}
+
+// Start chooses where to start a service among the nodes of WithRoom, or returns 0 if the service must wait
 // for running starts to finish. A service that is subject to memory placement or anti-affinity always gets a
 // node at once, so that no later service can take the memory that it needs, or the last node without a member
-// of its anti-affinity group. maxStarts is the limit of concurrent starts on a node.
+// of its anti-affinity group. So does a VM that fits nowhere. maxStarts is the limit of concurrent starts on a node.
 func Start(s Service, f Facts, ids cluster.NodeIDs, maxStarts int) cluster.NodeID {
-	if !s.Constrained {
+	fitsNowhere := len(ids) > 0 && f.Memory(ids[0]) > 0
+	if !s.Constrained && !fitsNowhere {
 		return LeastLoaded(f, ids, maxStarts)
 	}
 	return slices.MinFunc(ids, func(a, b cluster.NodeID) int { return compareLoad(f, a, b) })

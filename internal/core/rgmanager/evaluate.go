@@ -94,6 +94,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if slices.Contains(ids, s.Home) { // the node that a drain or shutdown moved it from is available again
 		ids = cluster.NodeIDs{s.Home}
 	}
+	ids = placement.WithRoom(facts{loads{m}, s}, ids)
 	chosen := placement.Start(m.toPlace(s), facts{loads{m}, s}, ids, m.conf.Limits.Starts)
 	if chosen == 0 {
 		m.awaitSlot(s, startSlot, ids...)

@@ -22,7 +22,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		Balance:        m.balanceStatus(),
 		KeptRecords:    m.keptRecords(),
 		Reboot:         m.rebootStatus(),
-		Manager:        cluster.Manager{Running: true, Locked: m.Locked, Maintenance: m.maintenancePhase(), Stopping: m.Stopping},
+		Manager:        cluster.Manager{Running: true, Locked: m.Locked, Maintenance: m.maintenancePhase(), Stopping: m.Stopping, StopMigrates: m.stopMigrates()},
 	}
 	if !m.Quorate {
 		st.Manager.ServiceRefusal, st.Manager.MemberRefusal = cluster.NoQuorum, cluster.NoQuorum
@@ -55,7 +55,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
 			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.Shown(s.Changed) / 1000,
-			Failure: m.shownFailure(s, 0), Manual: !s.conf.Autostart, MaxRestarts: s.conf.MaxRestarts, Incident: m.incident(s)}
+			Failure: m.shownFailure(s, 0), Manual: !s.conf.Autostart, MaxRestarts: s.conf.MaxRestarts, Domain: s.domain.Name, Incident: m.incident(s)}
 		if len(s.DuplicateOn) > 1 {
 			svc.DuplicateOn = s.DuplicateOn
 		}

@@ -31,6 +31,8 @@ func (st Status) LeaveNotice(id NodeID) string {
 		return fmt.Sprintf("Without %s the cluster has no quorum. These services will be stopped until enough nodes return: %s", node, list)
 	case alone || st.Manager.Locked || st.Manager.Maintenance != "":
 		return fmt.Sprintf("These services will be stopped on %s, and no other node will start them now: %s", node, list)
+	case st.Manager.StopMigrates:
+		return fmt.Sprintf("These services will leave %s. VMs migrate if they can; the rest are stopped, and restarted on another node where possible: %s", node, list)
 	}
 	return fmt.Sprintf("These services will be stopped on %s, and restarted on another node where possible: %s", node, list)
 }

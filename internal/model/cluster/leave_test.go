@@ -24,6 +24,15 @@ func TestLeaveNotice(t *testing.T) {
 	}
 }
 
+func TestLeaveNoticeOfMigrations(t *testing.T) {
+	st := Status{Manager: Manager{StopMigrates: true}, Services: []Service{{Name: "vm:a", Owner: 1}},
+		Members: []Member{{ID: 1, Name: "n1", Manager: true}, {ID: 2, Name: "n2", Manager: true}}}
+	want := "These services will leave n1. VMs migrate if they can; the rest are stopped, and restarted on another node where possible: vm:a"
+	if got := st.LeaveNotice(1); got != want {
+		t.Errorf("LeaveNotice(1) = %q; want %q", got, want)
+	}
+}
+
 func TestStopAllNotice(t *testing.T) {
 	st := Status{
 		Services: []Service{{Name: "vm:a", Owner: 1}, {Name: "vm:b", Owner: 1, Flags: Frozen}, {Name: "vm:off"}},

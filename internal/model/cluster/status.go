@@ -82,6 +82,8 @@ type Manager struct {
 	Maintenance Maintenance `json:"maintenance,omitempty"`
 	// Stopping is set while nodes are leaving and the remaining nodes would have no quorum without them.
 	Stopping bool `json:"stopping,omitempty"`
+	// StopMigrates is set if the VMs of a node migrate when its cmand stops.
+	StopMigrates bool `json:"stop_migrates,omitempty"`
 	// MixedReleases is set if a member runs an older release than this node.
 	MixedReleases bool `json:"mixed_releases,omitempty"`
 }
@@ -163,6 +165,8 @@ type Service struct {
 	Failure     *ResourceFailure `json:"failure,omitempty"`
 	Manual      bool             `json:"manual,omitempty"`       // autostart is 0
 	MaxRestarts int              `json:"max_restarts,omitempty"` // restarts in place before relocation; 0 is unlimited
+	// Domain is the name of the service's failover domain, if it has one.
+	Domain string `json:"domain,omitempty"`
 	// Incident is set while the service should be running, but is down, impaired or in an unknown state.
 	Incident *Incident `json:"incident,omitempty"`
 	// Suspended is set while an administrator has paused the VM, for example with virsh suspend.

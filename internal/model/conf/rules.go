@@ -165,7 +165,7 @@ var rmRules = []Rule{
 			{"migration_transport", "ssh|tcp|tls", "", "ssh", "How a live migration sends the guest's memory. With tcp or tls, the two QEMUs connect directly on migration_network, in one stream, to a TCP port from 49152 to 49215. " +
 				"With tcp, anyone on that network can read and change the memory. tls needs libvirt's certificates in /etc/pki/qemu, valid for the node's name. libvirt is always controlled over SSH.", Extension},
 			{"migration_network", Text, "", "", "Private network for the transports tcp and tls, such as 10.0.5.0/24. Every node needs an address in it.", Extension},
-			{"placement", "count|memory", "", "count", "How a node is chosen within the failover domain. With count, it is the node with the fewest services. " +
+			{"placement", "count|memory", "", "count", "How a node is chosen within the failover domain. With count, it is the node with the fewest services among those with room for the VM, or else the least full one. " +
 				"With memory, it is the node whose memory will be least full, and a VM that fits on no node waits until there is room.", Extension},
 			{"memory_reserve", Number, "MiB", "", "Memory of each node that is not available to VMs. The default is 10% of the node's memory, at most 4096.", Extension},
 			{"memory_overcommit", Number, "percent", "100", "How much of a node's memory, after the reserve, can be allocated to VMs; 100 to 1000.", Extension},
@@ -173,9 +173,10 @@ var rmRules = []Rule{
 			{"balance_threshold", Number, "percent", "85", "CPU use above which a node becomes busy; 10 to 99.", Extension},
 			{"shutdown_policy", "stop|migrate|freeze", "", "stop", "What happens to a node's services when the host shuts down or reboots. With stop, they are stopped and then started on other nodes. " +
 				"With migrate, VMs are live-migrated and return when the node rejoins; whatever cannot move in time is stopped. " +
+				"That policy also applies to a stop of cmand on one node, but not to a restart of cmand or a stop of all nodes. " +
 				"With freeze, they are stopped and frozen, and start again on the same node when it rejoins.", Extension},
 			{"remember_state", Flag, "", "0", "Keep the enabled, disabled, frozen, drained and locked states when all nodes reboot. Otherwise autostart decides after a cold start.", Extension},
-			{"shutdown_timeout", Number, "s", "", "Time allowed for the migrations of the migrate shutdown policy and of fault_fencing. Services that remain after it are stopped. Without the attribute, the time is 300 s, and it is extended while migrations continue. A host shutdown extends it to at most 25 minutes, because systemd forces the shutdown after 30.", Extension},
+			{"shutdown_timeout", Number, "s", "", "Time allowed for the migrations of the migrate shutdown policy and of fault_fencing. Services that remain after it are stopped. Without the attribute, the time is 300 s, and it is extended while migrations continue. A leaving node extends it to at most 25 minutes, because systemd forces a host shutdown after 30.", Extension},
 			{"fault_timeout", Number, "s", "0", "Time after which a VM is moved off a node that is unfit for it, counted while another node is fit. " +
 				"After a network fault the VM is live-migrated. After storage errors that reach the guest, it is destroyed and restarted on the other node. " +
 				"A guest that its watchdog paused, or that heartbeat found hung, is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times. " +

@@ -33,7 +33,11 @@ func (s *Sim) checkNewestCopy(h *simhost.Host, name string, ranBefore bool) {
 
 // checkArrival checks I16 and I19 after a migration. A guest needs its uplink unless it would otherwise restart.
 func (s *Sim) checkArrival(from, to *host, name string) {
-	wouldRestart := from.shutdown || from.proc != nil && from.proc.core.Manager() != nil && from.proc.core.Manager().Nodes[from.ID].PendingEviction != nil
+	wouldRestart := from.shutdown
+	if from.proc != nil && from.proc.core.Manager() != nil {
+		m := from.proc.core.Manager()
+		wouldRestart = wouldRestart || m.Leaves(from.ID) || m.Nodes[from.ID].PendingEviction != nil
+	}
 	switch {
 	case to.OldCopy(name) != nil:
 		s.fail("I19", "%s is migrated to an old copy of its disk on node %d", name, to.ID)

@@ -44,10 +44,12 @@ func (q *request) formAction(p picture, service string) (action, error) {
 		w.Service, w.Next = service, link("/service", "name", service)
 		w.Offer = offerFor(verb, s)
 		w.What = w.Offer.describe(service, "")
-		if w.List = q.FormValue("list") != ""; w.List {
-			// Let the failover domain choose the node; otherwise all enabled VMs would start on luci's node.
-			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == ""
+		w.List = q.FormValue("list") != ""
+		if w.List {
+			w.Next = "/vms"
 		}
+		// The cluster also chooses for a list, because all its VMs would otherwise start on luci's node.
+		w.ByDomain = verb == cluster.Enable && node == "" && (w.List || s.Domain != "")
 	}
 	if o.Scope == cluster.NodeScope || o.Target && node != "" {
 		m, err := p.member(node)
