@@ -54,16 +54,22 @@ func findingOf(a alarm.Alarm) cluster.Finding {
 		Node: a.Node, Alarm: string(a.Code), Text: a.Text, Action: a.Action, Command: a.Command}
 }
 
-// localAlarms reports the alarms that only this node knows. It reports nothing if cmand does not answer, because the
-// doctor may be run before cmand has ever been started.
-func localAlarms(ctx context.Context, h *host, out *notes) error {
+// statusIfRunning returns the status of the local cmand. Its absence is no fault, because the doctor may be run before
+// cmand has ever been started.
+func (h *host) statusIfRunning(ctx context.Context) (_ cluster.Status, running bool) {
 	if h.Status == nil {
-		return nil
+		return cluster.Status{}, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	st, err := h.Status(ctx)
-	if err != nil {
+	return st, err == nil
+}
+
+// localAlarms reports the alarms that only this node knows.
+func localAlarms(ctx context.Context, h *host, out *notes) error {
+	st, running := h.statusIfRunning(ctx)
+	if !running {
 		return nil
 	}
 	st.Lasting = nil // the doctor is asked about this moment

@@ -61,3 +61,19 @@ func witnessStorage(_ context.Context, h *host, out *notes) error {
 	}
 	return nil
 }
+
+// shortLease says why a pair with a witness has the long waits for a lost host.
+func shortLease(ctx context.Context, h *host, out *notes) error {
+	if !h.Conf.HasWitness() {
+		return nil
+	}
+	const manual = "man qdisk # The short lease"
+	st, _ := h.statusIfRunning(ctx)
+	switch lease, cord := st.Device.ShortLease(), h.Conf.WatchdogFailover().Seconds(); {
+	case lease.Problem != "":
+		out.advise(manual, "the short lease is not in force, so the failover of a host that has lost its power takes up to %.0f s: %s", cord, lease.Problem)
+	case lease.PowerOnly:
+		out.advise(manual, "the short lease is in force, but a node has no hardware watchdog; if that host and its fence device lose power, the failover takes %.0f s", cord)
+	}
+	return nil
+}

@@ -70,3 +70,20 @@ func TestUnusedQuorumDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestShortLease(t *testing.T) {
+	for want, lease := range map[string]cluster.ShortLease{
+		"":                                   {InForce: true},
+		"is not in force, so the failover":   {Problem: "no direct cable"},
+		"in force, but a node has no hardwa": {InForce: true, PowerOnly: true},
+	} {
+		h := Host{Conf: &conf.Config{QuorumDisk: &conf.QuorumDisk{Witness: true}}, Node: &conf.Node{Name: "a"}}
+		h.Status = func(context.Context) (cluster.Status, error) {
+			return cluster.Status{Device: &cluster.QuorumDevice{Disk: &cluster.DiskStatus{ShortLease: lease}}}, nil
+		}
+		found := examine(t.Context(), h, []check{{"witness", shortLease}}, time.Minute).Findings
+		if got := fmt.Sprint(found); (len(found) == 0) != (want == "") || !strings.Contains(got, want) || !strings.Contains(got, lease.Problem) {
+			t.Errorf("%+v: findings = %s; want %q", lease, got, want)
+		}
+	}
+}

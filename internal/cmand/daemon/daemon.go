@@ -175,9 +175,9 @@ type Options struct {
 	// SetOutdated tells the quorum device whether this node is waiting for an absent node that may have
 	// newer cluster state, and so must give up the device's vote. It does not block.
 	SetOutdated func(outdated bool)
-	// SetRank tells the quorum disk this node's rank in a split, and rgmanager.Manager.SoleIn. It does not block, and
+	// SetRank tells the quorum disk this node's rank in a split, and Manager.SoleIn and PeerDown. It does not block, and
 	// may be nil.
-	SetRank func(rank cluster.SplitRank, soleIn uint64)
+	SetRank func(rank cluster.SplitRank, soleIn uint64, peerDown bool)
 	// EndClaim tells the quorum disk that a node is off, and reports whether it waited for that node. It may be nil.
 	EndClaim func(context.Context, cluster.NodeID) bool
 	// Keep carries out a local.Keep. It does not block, and may be nil.

@@ -29,7 +29,7 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 				m := d.core.Manager()
 				d.o.SetOutdated(m != nil && m.Outdated())
 				if m != nil && m.Quorate && d.o.SetRank != nil {
-					d.o.SetRank(m.SplitRank(d.self), m.SoleIn())
+					d.o.SetRank(m.SplitRank(d.self), m.SoleIn(), m.PeerDown())
 				}
 				if d.o.EpochStore != nil {
 					d.o.EpochStore.SetQuorateIn(d.core.QuorateIn())

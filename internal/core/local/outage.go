@@ -108,8 +108,27 @@ func (c *Core) renewKeep(sent time.Time) {
 	}
 }
 
+// followShortLease ends outage_timeout for a node of a pair whose short lease has lapsed. That node has no VMs any more.
+func (c *Core) followShortLease() {
+	lease, m := c.device.ShortLease(), c.replica.Manager()
+	if lease.Lapsed && c.Keeps(c.now) {
+		c.keep(c.now)
+	}
+	if m == nil || !lease.Peer.Lapsed || c.unsaved != nil {
+		return
+	}
+	for _, n := range c.Conf().Nodes {
+		if m.Spares(n.ID) {
+			c.multicast(rgmanager.Inquired{Op: m.Nodes[n.ID].Victim.Inquiry, About: n.ID, Finding: rgmanager.FindingLapsed})
+		}
+	}
+}
+
 // peerKeepsUntil estimates when a lost node that is still running ends its services. It returns zero if that is unknown.
 func (c *Core) peerKeepsUntil(id cluster.NodeID) time.Time {
+	if at := c.device.ShortLease().Peer.LapsesAt; at != 0 {
+		return time.Unix(at, 0)
+	}
 	if at, seen := c.outage.shared[id]; seen && c.replica.Manager().Spares(id) {
 		return at.Add(c.Conf().OutageTimeout)
 	}

@@ -41,8 +41,11 @@ func (m *Manager) witnessed(id cluster.NodeID) {
 // and otherwise 0. Its guests then outlast any outage of the storage. During a rolling reboot, the returning peer must
 // be able to take over by itself.
 func (m *Manager) SoleIn() uint64 {
-	if m.Quorate && m.anyNode((*node).down) && m.Rolling.active() == nil {
+	if m.PeerDown() && m.Rolling.active() == nil {
 		return m.Ring.Seq
 	}
 	return 0
 }
+
+// PeerDown reports whether the only member of a pair knows that the other node has left or has been fenced.
+func (m *Manager) PeerDown() bool { return m.Quorate && m.anyNode((*node).down) }

@@ -63,6 +63,8 @@ func (s site) apply(verb string, id cluster.NodeID) {
 			h.SwitchOut, h.BMCDead = false, false
 		case "fence-fails", "fence-hangs", "fence-late", "fence-works":
 			h.BMCDead, h.BMCHangs, h.BMCLate = verb == "fence-fails", verb == "fence-hangs", verb == "fence-late"
+		case "short-lease":
+			site.ShortLease = true
 		case "witness-hangs":
 			site.WitnessHangs = true
 		case "witness-lags", "witness-crawls", "witness-works":
@@ -160,9 +162,11 @@ func TestDaemons(t *testing.T) {
 	hosts := theme{verbs: "isolate isolate isolate rejoin rejoin freeze freeze thaw thaw cut cut cord cord up up cable-out cable-in switch-out switch-in " +
 		"witness-hangs witness-lags witness-crawls witness-works restart crash leave shutdown expected expected migrate address-off address-on"}
 	search{
-		seeds: 30,
+		seeds: 36,
 		themes: append(sharedThemes("isolate rejoin freeze thaw shutdown expected witness-hangs"), hosts, hosts,
 			theme{"0 witness-lags 1; ", hosts.verbs}, theme{"0 witness-crawls 1; ", hosts.verbs},
+			theme{"0 short-lease 1; ", hosts.verbs}, theme{"0 short-lease 1; 2 isolate 2; ", hosts.verbs},
+			theme{"0 short-lease 1; 0 migrate 1; 20 stop-web 1; 10 isolate 2; 35 start-web 1; ", "rejoin rejoin stop-web start-web start-web cut cord up restart crash expected"},
 			theme{"0 isolate 2; 15 disk-fails 1; ", "rejoin rejoin cable-in cable-in cut up up restart crash disk-works address-off address-on"}), // node 2 is listed
 	}.run(t, func(t *testing.T, seed uint64, schedule string) string {
 		return withSite(t, seed, []int{40, 180}[bits.OnesCount64(seed)%2], webAndDB, func(s site) {

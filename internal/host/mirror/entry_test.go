@@ -64,7 +64,7 @@ func TestDroppedEntriesCauseDoubt(t *testing.T) {
 	for _, keepsWitness := range []bool{true, false} {
 		trust := Trust{At: time.Now()}
 		system := System{Devices: func(context.Context) ([]drbd.Device, error) { return disconnected, nil },
-			Trust: func() Trust { return trust }, SetTrust: func(next Trust) { trust = next }}
+			Trust: func() Trust { return trust }, SetTrust: func(next Trust) { trust = next }, LapsedAt: func() time.Time { return time.Time{} }}
 		r := &resource{name: "web"}
 		for _, listsStale := range []bool{true, keepsWitness} {
 			k := &Keeper{Self: 1, System: system, Cluster: fixedView{view: View{Present: true, ListsStale: listsStale}},

@@ -37,6 +37,7 @@ type node struct {
 
 	copied          *Contents     // the copy of the disk that it uses; nil for the original
 	guarded, inRing time.Duration // ends of the two leases that its watchdog enforces
+	cabled
 
 	phase int // of the cycle: idle, write, read, complete
 	cycle Cycle
@@ -109,6 +110,9 @@ func (w *world) step(n *node) {
 	switch {
 	case n.phase == 0 && (w.now >= n.due || verdict == Undecided):
 		n.cycle, n.due, n.phase = Cycle{Start: w.now, Wrote: n.NextBlock()}, w.now+n.set.Interval, 1
+		if n.set.Witness {
+			n.Short = n.OfferShort(w.now, n.cycle.Wrote, n.ShortFacts)
+		}
 	case n.phase == 0, n.hung:
 	case n.broken:
 		n.phase = 0
@@ -121,6 +125,7 @@ func (w *world) step(n *node) {
 	default:
 		n.cycle.End, n.phase = w.now, 0
 		w.evicted |= n.Complete(n.cycle)
+		n.Short = n.RenewShort(n.cycle, n.Short)
 		n.StillVoting(w.voters())
 		w.checkEnded(n)
 	}

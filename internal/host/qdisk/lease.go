@@ -28,7 +28,7 @@ func (e *Election) longestLease() time.Duration { return max(e.set.Lease, e.set.
 // one only afterwards.
 func (e *Election) offerLease(now time.Duration) {
 	e.offered = e.lease()
-	if alone := e.holding && e.ring.Members == SetOf(e.set.Local); alone && e.set.Witness && e.pairKnowsTerms() {
+	if e.holdsAlone() && e.set.Witness && e.pairKnowsTerms() {
 		if e.offered = e.set.LoneLease; e.soleIn != 0 && e.soleIn == e.ring.Seq {
 			e.offered = timing.Forever
 		}

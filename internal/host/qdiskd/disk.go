@@ -17,7 +17,7 @@ const rescanInterval = 5 * time.Second
 type diskAccess struct {
 	label, path string
 	witness     bool
-	blocking    bool          // the file is on qdisk.Blocking storage
+	storage     qdisk.Fitness
 	device      *qdisk.Device // nil while closed
 	scanner     qdisk.Scanner
 	scanned     time.Time
@@ -29,7 +29,7 @@ type heartbeat struct {
 	qdisk.Cycle
 	path      string
 	displaced bool // the file has been deleted or replaced, and is still in use
-	blocking  bool
+	storage   qdisk.Fitness
 	err       error
 }
 
@@ -54,8 +54,7 @@ func (a *diskAccess) open() (err error) {
 		return a.scanErr
 	}
 	if a.device, err = qdisk.Open(a.path, os.O_RDWR); err == nil {
-		_, fitness := qdisk.StorageOf("", a.path)
-		a.blocking = fitness == qdisk.Blocking
+		_, a.storage = qdisk.StorageOf("", a.path)
 		_, err = a.read()
 	}
 	return err
@@ -79,9 +78,11 @@ func (a *diskAccess) close() {
 // beat writes this node's status block, unless `own` is nil, and then reads the disk.
 func (a *diskAccess) beat(own *qdisk.Block) heartbeat {
 	h := heartbeat{Cycle: qdisk.Cycle{Start: watchdog.Uptime(), Wrote: own}}
-	if h.Read, h.err = a.exchange(own); h.err != nil {
+	h.Read, h.err = a.exchange(own)
+	h.storage = a.storage
+	if h.err != nil {
 		a.close()
-	} else if h.blocking = a.blocking; !h.blocking { // it is stat(2) that blocks
+	} else if h.storage != qdisk.Blocking { // it is stat(2) that blocks
 		h.displaced = a.followPath(own)
 	}
 	h.End, h.path = watchdog.Uptime(), a.path

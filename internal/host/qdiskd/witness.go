@@ -16,9 +16,10 @@ const (
 	powerPause = 10 * time.Second
 )
 
-// SetRank records this node's rank in a split, and the argument of qdisk.Election.SetSoleIn. The next request passes
-// them on to the process.
-func (s *Supervisor) SetRank(rank cluster.SplitRank, soleIn uint64) {
+// SetRank records this node's rank in a split, the argument of qdisk.Election.SetSoleIn, and cluster.Cable.PeerDown. The
+// next request passes them on to the process.
+func (s *Supervisor) SetRank(rank cluster.SplitRank, soleIn uint64, peerDown bool) {
+	s.peerDown.Store(peerDown)
 	s.soleIn.Store(soleIn)
 	s.rank.Store(rank)
 }
@@ -34,11 +35,11 @@ func (s *Supervisor) EndClaim(ctx context.Context, node cluster.NodeID) bool {
 	return true
 }
 
-// AwaitEnded waits until the witness shows that a node's watchdog has ended its workloads. It returns an error
-// only when ctx ends.
-func (s *Supervisor) AwaitEnded(ctx context.Context, node cluster.NodeID) error {
-	for {
-		if a, err := s.ask(ctx, request{}); err == nil && a.Ended.Has(node) {
+// AwaitEnded implements daemon.Witness.
+func (s *Supervisor) AwaitEnded(ctx context.Context, node cluster.NodeID, outage time.Duration) error {
+	for began := time.Now(); ; {
+		outlasted := time.Since(began) >= outage
+		if a, err := s.ask(ctx, request{}); err == nil && (a.ShortEnded.Has(node) || outlasted && a.Ended.Has(node)) {
 			return nil
 		}
 		if err := wait.Sleep(ctx, endedPoll); err != nil {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/timing"
 )
 
 // device is a running watchdog device. A separate goroutine writes the keepalives ("pets" it), because a driver may
@@ -115,7 +117,7 @@ func (d *device) endPetting() {
 
 func (d *device) pet(warn func(string, ...any)) {
 	defer close(d.stopped)
-	ticker := time.NewTicker(d.window() / 3)
+	ticker := time.NewTicker(min(d.window()/3, timing.PetPause))
 	defer ticker.Stop()
 	for failed := false; ; {
 		var retry <-chan time.Time

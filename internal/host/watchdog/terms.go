@@ -14,6 +14,9 @@ import (
 // longestSeconds is the longest timeout that is requested from a driver.
 const longestSeconds = 600
 
+// softdogIdentity names the driver that is only a timer of the kernel.
+const softdogIdentity = "Software Watchdog"
+
 // terms is what a driver says that it will do after the last keepalive.
 type terms struct {
 	timeout    time.Duration // the host is reset; 0 if the driver does not tell
@@ -70,7 +73,7 @@ func identify(d driver) (string, error) {
 		err = fmt.Errorf("its driver, %s, only raises an alarm", identity)
 	case identity == "IPMI" && d.parameter("ipmi_watchdog", "action") == "none":
 		err = errors.New("ipmi_watchdog has action=none")
-	case identity == "Software Watchdog" && !slices.Contains([]string{"", "0"}, d.parameter("softdog", "soft_noboot")):
+	case identity == softdogIdentity && !slices.Contains([]string{"", "0"}, d.parameter("softdog", "soft_noboot")):
 		err = errors.New("softdog was loaded with soft_noboot")
 	}
 	return identity, err

@@ -64,7 +64,19 @@ func (c *Config) OutageTrade() string {
 	if byWatchdog {
 		text += fmt.Sprintf("; if %s, its guests restart after %.0f s", failure, c.WatchdogFailover().Round(time.Second).Seconds())
 	}
+	if c.HasWitness() && c.HasSecondLink() && c.Totem.Token <= timing.ShortOutage {
+		text += c.shortLeaseTrade()
+	}
 	return text
+}
+
+// shortLeaseTrade continues OutageTrade. Only the running cluster knows its cables and watchdogs.
+func (c *Config) shortLeaseTrade() string {
+	atReadAfter := func(d time.Duration) float64 { return (d + 2*c.QuorumDisk.Interval).Round(time.Second).Seconds() }
+	return fmt.Sprintf("; if a cluster link is a direct cable, the short lease replaces these failover times, unless cmand doctor says otherwise"+
+		"; a host then keeps its guests for %.0f s without both that cable and the witness"+
+		"; it is fenced after %.0f s by its fence device, or after %.0f s by its hardware watchdog",
+		timing.ShortOutage.Seconds(), atReadAfter(timing.ShortLapse), atReadAfter(timing.ShortEnded(c.WatchdogTimeout)))
 }
 
 // ShortestWatchdogFailover returns the limit to which a lower outage_timeout can shorten WatchdogFailover.

@@ -46,6 +46,7 @@ type MirrorPair struct {
 // Site has the faults of a MirrorPair. The zero value is a healthy site.
 type Site struct {
 	CableOut, WitnessHangs bool
+	ShortLease             bool          // the hosts have found their direct cable
 	WitnessLatency         time.Duration // of each heartbeat
 	Hosts                  [2]HostFaults
 }
@@ -189,6 +190,7 @@ func (p *MirrorPair) Boot(id cluster.NodeID) {
 func (p *MirrorPair) Cut(id cluster.NodeID) {
 	p.DRBD.Host(id).PowerOff()
 	p.witness.forget(id)
+	p.witness.with(id, func(own, _ *witnessBlock) { own.lease.rebooted = true })
 	p.mu.Lock()
 	if p.servers[id-1].inRing && !p.parted && p.apartSince.IsZero() {
 		p.apartSince = time.Now()
@@ -235,6 +237,9 @@ func (p *MirrorPair) formRings() (quorate cluster.NodeIDs) {
 	for i, h := range p.site.Hosts {
 		id, reaches := cluster.NodeID(i+1), !p.site.WitnessHangs && !h.SwitchOut
 		p.witness.beat(id, reaches && p.servers[i].inRing && !h.Frozen, p.site.WitnessLatency)
+		together := p.apartSince.IsZero() && p.servers[0].inRing && p.servers[1].inRing
+		allPaths := !p.site.CableOut && !a.SwitchOut && !b.SwitchOut && p.site.WitnessLatency == 0
+		p.witness.renewShort(id, together, p.site.ShortLease && allPaths)
 		if awaitsToken || h.Frozen {
 			silent = silent.With(id)
 			p.Net.Hang(id, true)
@@ -252,6 +257,7 @@ func (p *MirrorPair) watch(id cluster.NodeID, fed bool) {
 		p.DRBD.Trace("cmand exits on node %d: %v", id, n.Err)
 		p.KillDaemon(id)
 		p.Net.Leave(id, cluster.NodeDown)
+		p.witness.renewShort(id, false, false)
 		p.witness.forget(id)
 		p.mu.Lock()
 		p.servers[id-1].inRing = false
@@ -264,7 +270,8 @@ func (p *MirrorPair) watch(id cluster.NodeID, fed bool) {
 	overdue := time.Since(p.servers[id-1].fedAt) > p.limit
 	p.mu.Unlock()
 	runs := func(vm string) bool { return p.DRBD.Host(id).Guest(vm) != drbdtest.NoGuest }
-	if overdue && slices.ContainsFunc(p.VMs, runs) {
+	lapsed := p.enforceShort(id)
+	if (overdue || lapsed) && slices.ContainsFunc(p.VMs, runs) || lapsed && p.Site().Hosts[id-1].Frozen {
 		p.DRBD.Trace("the watchdog resets node %d", id)
 		p.Cut(id)
 	}

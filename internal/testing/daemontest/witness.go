@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/timing"
 	"fangnetz/internal/sys/wait"
 	"fangnetz/internal/testing/drbdtest"
 )
@@ -37,6 +38,7 @@ type witnessBlock struct {
 	outdated       bool // cmand waits for newer state
 	yielded        bool // it has been without the vote since the split, so cmand compares the epochs
 	overridden     bool // by cman_tool expected
+	lease          shortLease
 
 	latency          time.Duration // of each heartbeat
 	writing, written heartbeat     // the one in flight, and the latest complete one
@@ -71,7 +73,9 @@ func (w *witness) beat(id cluster.NodeID, reaches bool, latency time.Duration) {
 
 // forget ends a node's qdiskd and corosync.
 func (w *witness) forget(id cluster.NodeID) {
-	w.with(id, func(own, _ *witnessBlock) { *own = witnessBlock{stamp: own.stamp, beatAt: own.beatAt} })
+	w.with(id, func(own, _ *witnessBlock) {
+		*own = witnessBlock{stamp: own.stamp, beatAt: own.beatAt, lease: own.lease}
+	})
 }
 
 // quorate implements Net.device.
@@ -153,15 +157,19 @@ func (q qdiskd) setOutdated(outdated bool) {
 func (q qdiskd) status(context.Context) *cluster.QuorumDevice {
 	d := &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: "witness", Votes: 1, Running: true}
 	q.with(q.id, func(own, _ *witnessBlock) { d.Voting = q.holder == q.id || q.holder == 0 && own.reaches })
+	d.Disk = &cluster.DiskStatus{Visible: cluster.NodeIDs{1, 2}}
+	d.Disk.ShortLease.Peer.Lapsed = q.peerSilentFor(q.id, timing.ShortLapse)
+	q.with(q.id, func(own, _ *witnessBlock) { d.Disk.ShortLease.Lapsed = own.lease.lapsed() })
 	return d
 }
 
-func (q qdiskd) AwaitEnded(ctx context.Context, _ cluster.NodeID) error {
-	for ended := false; !ended; {
+func (q qdiskd) AwaitEnded(ctx context.Context, _ cluster.NodeID, outage time.Duration) error {
+	for began, ended := time.Now(), false; !ended; {
 		if err := wait.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 		q.with(q.id, func(own, other *witnessBlock) { ended = own.reaches && time.Since(other.beatAt) > witnessLease })
+		ended = ended && time.Since(began) > outage || q.peerSilentFor(q.id, shortEnded)
 	}
 	return nil
 }

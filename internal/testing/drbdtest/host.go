@@ -27,11 +27,12 @@ type Host struct {
 
 // memory is what a host loses in a power cut.
 type memory struct {
-	boot    context.Context // nil while the host is off
-	frozen  bool
-	process *Process // the latest cmand
-	marks   map[string]*drbd.Mark
-	trust   mirror.Trust
+	boot     context.Context // nil while the host is off
+	frozen   bool
+	process  *Process // the latest cmand
+	marks    map[string]*drbd.Mark
+	trust    mirror.Trust
+	lapsedAt time.Time // see mirror.System
 }
 
 func (h *Host) named(resource string) *replica {
@@ -63,6 +64,9 @@ func (h *Host) PowerOff() {
 
 // Freeze makes the host stand still, or continue. Its DRBD notices nothing meanwhile.
 func (h *Host) Freeze(frozen bool) { h.pair.do(func() { h.frozen = frozen && h.boot != nil }) }
+
+// NoteLapse records that the host's short lease has lapsed.
+func (h *Host) NoteLapse() { h.pair.do(func() { h.lapsedAt = time.Now() }) }
 
 // SetAddress adds or removes the host's replication address. That lasts across a boot.
 func (h *Host) SetAddress(present bool) {

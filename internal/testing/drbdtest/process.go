@@ -38,7 +38,7 @@ func (h *Host) Start(k *mirror.Keeper) (*Process, context.Context) {
 	k.Self = h.ID
 	k.System = mirror.System{Devices: c.devices, Admin: c.admin, Outdate: c.outdate, Unwritten: c.unwritten, AddressID: c.addressID,
 		FilesStamp: func() string { return "" }, Config: c.config, Settings: c.settings,
-		Marks: c.marks, SetMark: c.setMark, Trust: c.trust, SetTrust: c.setTrust}
+		Marks: c.marks, SetMark: c.setMark, Trust: c.trust, SetTrust: c.setTrust, LapsedAt: c.lapsedAt}
 	h.pair.do(func() {
 		if h.boot == nil {
 			h.boot, h.powerOff = context.WithCancel(context.Background())
@@ -354,6 +354,11 @@ func (c *Process) setMark(resource string, m *drbd.Mark) error {
 func (c *Process) trust() (t mirror.Trust) {
 	c.read(func() { t = c.host.trust })
 	return t
+}
+
+func (c *Process) lapsedAt() (at time.Time) {
+	c.read(func() { at = c.host.lapsedAt })
+	return at
 }
 
 // setTrust counts as a step unless it only renews the time, as each reading of DRBD does.

@@ -20,10 +20,11 @@ import (
 type process struct {
 	beganLagging bool // the previous cmand had some state only in memory
 
-	h       *host
-	gen     int
-	core    *local.Core
-	records *vmrecord.Store
+	h         *host
+	gen       int
+	startedAt int64
+	core      *local.Core
+	records   *vmrecord.Store
 
 	inbox           []func() []local.Effect // not looked at yet
 	woken           bool                    // a look is scheduled
@@ -76,7 +77,7 @@ func (h *host) spawn() {
 	h.standIn, h.withoutCmand = nil, false
 	h.disk.record.BootID, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
-	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, joinedAt: map[cluster.NodeID]int64{}, shown: map[string]string{}, lifeOf: map[cluster.NodeID]life{}, evictionPendingSince: map[cluster.NodeID]int64{}}
+	p := &process{h: h, startedAt: h.s.now, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, joinedAt: map[cluster.NodeID]int64{}, shown: map[string]string{}, lifeOf: map[cluster.NodeID]life{}, evictionPendingSince: map[cluster.NodeID]int64{}}
 	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
 	self := local.Self{Node: h.ID, RunID: p.boot(), BootID: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, ConfigActive: h.disk.record.WasActive(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent, self.KeptUntil, self.Installation = h.disk.intent, h.kept, h.installation()

@@ -33,10 +33,11 @@ var operations = []operation{
 // gaps are the milliseconds between two faults: before the first is noticed, during the reaction, and after it.
 var gaps = []int64{2000, 25_000, 330_000}
 
-// setupFiles are the files of ccs --setup, with one guest for each node.
+// setupFiles are the files of ccs --setup, with one guest for each node. The name says whether a pair has a direct cable.
 var setupFiles = sync.OnceValue(func() map[string]settings {
 	return map[string]settings{"pair": defaultSettings(2, 2, "/witness"), "three": defaultSettings(3, 3, "/witness"),
-		"pair-nobmc": watchdogSettings(2, 2), "three-nobmc": watchdogSettings(3, 3)}
+		"pair-nobmc": watchdogSettings(2, 2), "three-nobmc": watchdogSettings(3, 3),
+		"pair-cable": defaultSettings(2, 2, "/witness"), "pair-cable-nobmc": watchdogSettings(2, 2)}
 })
 
 // cell is one run of the sweep.
@@ -73,14 +74,21 @@ func parseCell(name string, seed uint64) (cell, error) {
 		if !known || nodeErr != nil || timeErr != nil || node < 0 || node > c.nodes() {
 			return cell{}, fmt.Errorf("%s: %s/%s is not FAULT:NODE/MILLISECONDS", name, pair[0], pair[1])
 		}
+		if c.hasCable() {
+			f.begin, f.repair = bypassSwitch.Replace(f.begin), bypassSwitch.Replace(f.repair)
+		}
 		c.strikes = append(c.strikes, strike{f, node, c.begins() + after})
 	}
 	return c, nil
 }
 
-func (c cell) nodes() int    { return len(c.set.nodes) }
-func (c cell) actor() int    { return int(2 - c.seed%2) }
-func (c cell) hasBMCs() bool { return slices.Contains(c.set.fencing, "power") }
+// bypassSwitch leaves the ring whole. The witness is behind the switch.
+var bypassSwitch = strings.NewReplacer(switchFails, "agent fails power ALL; witness stalls ALL 9999999", switchReturns, "agent works ALL; witness stalls ALL 0")
+
+func (c cell) hasCable() bool { return strings.Contains(c.name, "-cable") }
+func (c cell) nodes() int     { return len(c.set.nodes) }
+func (c cell) actor() int     { return int(2 - c.seed%2) }
+func (c cell) hasBMCs() bool  { return slices.Contains(c.set.fencing, "power") }
 
 func (c cell) losesState() bool {
 	return slices.ContainsFunc(c.strikes, func(k strike) bool { return k.has(losesState) })
@@ -104,7 +112,9 @@ func (c cell) schedule() *Schedule {
 			p.add(at, line)
 		}
 	}
-	add(0, "reboots; patient", 0)
+	if add(0, "reboots; patient", 0); c.hasCable() {
+		add(0, "cable", 0)
+	}
 	for i := range c.nodes() {
 		add(15_000, "migrate VM on N", i+1)
 		if add(26_000, "snapshot VM", i+1); len(c.strikes) > 0 {
