@@ -58,7 +58,8 @@ Options of --setup, --joinnode, --addbmc, --change and --setwitness:
       --redfish                Use Redfish, not IPMI; --ssl-insecure accepts a
                                certificate that cannot be verified
       --second-link [<net>]    Make another network that the hosts share, such
-                               as 192.168.10.0/24, a second cluster link
+                               as 192.168.10.0/24, a second cluster link;
+                               a pair's direct cable needs no option
       --witness <path>|none    The shared directory, new file or block device for
                                the witness of a new pair; default: a shared mount
 

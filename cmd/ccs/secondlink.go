@@ -23,13 +23,15 @@ type sharedNetwork struct {
 	prefix    netip.Prefix
 	addresses map[string]netip.Addr // by node
 	flaws     []string
+	switched  bool // some host has not found a direct cable
+	besideDLM bool // some host uses DLM
 }
 
 // sharedNetworks returns the networks that hosts have besides that of their node names. `within` is valid if the
-// administrator has named one.
-func (p *preflight) sharedNetworks(ctx context.Context, names []string, within netip.Prefix) (shared []sharedNetwork) {
+// administrator has named one. `pair` is the cluster's name if the hosts should look for a direct cable.
+func (p *preflight) sharedNetworks(ctx context.Context, names []string, within netip.Prefix, pair string) (shared []sharedNetwork) {
 	for i, a := range wait.Map(names, len(names), func(name string) setup.Answer {
-		return ask(ctx, p.hosts[name], setup.Question{Self: name, Networks: true}) // examine reports the problems
+		return ask(ctx, p.hosts[name], setup.Question{Self: name, Networks: true, Cable: pair}) // examine reports the problems
 	}) {
 		for _, own := range a.Networks {
 			prefix := own.Address.Masked()
@@ -41,6 +43,7 @@ func (p *preflight) sharedNetworks(ctx context.Context, names []string, within n
 				at, shared = len(shared), append(shared, sharedNetwork{prefix: prefix, addresses: map[string]netip.Addr{}})
 			}
 			if n := &shared[at]; !n.addresses[names[i]].IsValid() {
+				n.switched, n.besideDLM = n.switched || !own.Direct, n.besideDLM || a.UsesDLM
 				if n.addresses[names[i]] = own.Address.Addr(); own.Flaw != "" {
 					n.flaws = append(n.flaws, "on "+names[i]+", "+own.Flaw)
 				}
@@ -81,7 +84,7 @@ func (c *command) chooseNetwork(ctx context.Context, p *preflight, names []strin
 	if err != nil {
 		return sharedNetwork{}, err
 	}
-	all := p.sharedNetworks(ctx, names, named)
+	all := p.sharedNetworks(ctx, names, named, "")
 	switch fit := flawless(all); {
 	case named.IsValid() && len(all) == 0:
 		err = fmt.Errorf("--second-link: not every host has its own address in %s, or that is the network of the node names", named)
@@ -104,7 +107,7 @@ func (c *command) chooseNetwork(ctx context.Context, p *preflight, names []strin
 
 // planSecondLink gives the nodes of a new cluster their altnames, and returns what the administrator should know. A
 // repeated set-up keeps its earlier choice.
-func (c *command) planSecondLink(ctx context.Context, p *preflight, nodes []*setup.Node) (news string) {
+func (c *command) planSecondLink(ctx context.Context, p *preflight, cluster string, nodes []*setup.Node) (news string) {
 	if len(p.reached()) < len(nodes) {
 		return ""
 	}
@@ -119,11 +122,8 @@ func (c *command) planSecondLink(ctx context.Context, p *preflight, nodes []*set
 		}
 		return ""
 	case !wanted && earlier == nil && len(nodes) > 1:
-		if fit := flawless(p.sharedNetworks(ctx, p.names, netip.Prefix{})); len(fit) > 0 {
-			return "The hosts also share " + prefixes(fit) + "; --second-link, or later --addalt, adds a second cluster link."
-		}
-	}
-	if !wanted {
+		return p.planCable(ctx, cluster, nodes)
+	case !wanted:
 		return ""
 	}
 	network, err := c.chooseNetwork(ctx, p, p.names)
@@ -140,6 +140,37 @@ func (c *command) planSecondLink(ctx context.Context, p *preflight, nodes []*set
 		p.problems = append(p.problems, "the cluster exists without a second link; to add one, run "+commands+"ccs --sync --activate")
 	}
 	return fmt.Sprintf("The second cluster link is %s.", network.prefix)
+}
+
+// planCable makes a direct cable the second link of a pair. It only names other networks. Nobody has asked for the
+// link, so a failed check leaves it out and does not stop the set-up.
+func (p *preflight) planCable(ctx context.Context, cluster string, nodes []*setup.Node) (news string) {
+	if len(nodes) > 2 {
+		cluster = ""
+	}
+	const onRequest = "--second-link, or later --addalt, adds a second cluster link."
+	fit := flawless(p.sharedNetworks(ctx, p.names, netip.Prefix{}, cluster))
+	i := slices.IndexFunc(fit, func(n sharedNetwork) bool { return !n.switched })
+	switch {
+	case len(fit) == 0:
+		return ""
+	case i < 0:
+		return "The hosts also share " + prefixes(fit) + "; " + onRequest
+	case fit[i].besideDLM:
+		return fmt.Sprintf("The direct cable %s stays unused, because DLM would block while only a second link works.", fit[i].prefix)
+	}
+	trial := &preflight{names: p.names, hosts: p.hosts, altNames: map[string]string{}, altPort: conf.DefaultPort}
+	for name, address := range fit[i].addresses {
+		trial.altNames[name] = address.String()
+	}
+	trial.checkSecondLink(ctx, p.names)
+	if len(trial.problems) > 0 {
+		return fmt.Sprintf("The direct cable %s stays unused:\n  %s\nAfter the repair, %s", fit[i].prefix, strings.Join(trial.problems, "\n  "), onRequest)
+	}
+	for _, n := range nodes {
+		n.Alt = trial.altNames[n.Name]
+	}
+	return fmt.Sprintf("The second cluster link is the direct cable %s.", fit[i].prefix)
 }
 
 // joinSecondLink gives a new node its address in the network of the members' altnames, or in the named one.
@@ -164,6 +195,9 @@ func (c *command) joinSecondLink(ctx context.Context, p *preflight, config *conf
 	i := slices.IndexFunc(a.Networks, func(own setup.Network) bool { return own.Address.Contains(a.Addresses[theirs]) })
 	if i < 0 {
 		p.add(n.Name, "it needs an address in the network of %s, the second cluster link; for a routed network, name its own with --second-link NETWORK", theirs)
+		if len(config.Nodes) == 2 {
+			p.add(n.Name, "if that link is a direct cable, first remove it: ccs --rmalt %s; ccs --rmalt %s; ccs --sync --activate", config.Nodes[0].Name, config.Nodes[1].Name)
+		}
 		return
 	}
 	if n.Alt = a.Networks[i].Address.Addr().String(); a.Networks[i].Flaw != "" {
@@ -178,8 +212,21 @@ func (p *preflight) checkLinks(ctx context.Context, own map[string]netip.Addr, p
 		p.checkPort(ctx, own, port, listeners)
 		return
 	}
-	first, second := &preflight{names: p.names, hosts: p.hosts}, &preflight{names: p.names, hosts: p.hosts}
+	first, second := &preflight{names: p.names, hosts: p.hosts}, &preflight{names: p.names, hosts: p.hosts, altNames: p.altNames, altPort: p.altPort}
 	first.checkPort(ctx, own, port, listeners)
+	second.checkSecondLink(ctx, listeners)
+	problems := first.problems
+	for _, text := range second.problems {
+		problems = append(problems, "second link: "+text)
+	}
+	if oneWorks := len(first.problems) == 0 || len(second.problems) == 0; oneWorks && p.joiner != "" {
+		p.doubts = append(p.doubts, problems...)
+	} else {
+		p.problems = append(p.problems, problems...)
+	}
+}
+
+func (p *preflight) checkSecondLink(ctx context.Context, listeners []string) {
 	names, addresses := p.reached(), map[string]netip.Addr{}
 	for i, a := range wait.Map(names, len(names), func(name string) setup.Answer {
 		return ask(ctx, p.hosts[name], setup.Question{Self: name, Nodes: slices.Collect(maps.Values(p.altNames)), Networks: true})
@@ -189,7 +236,7 @@ func (p *preflight) checkLinks(ctx context.Context, own map[string]netip.Addr, p
 			addresses[names[i]] = address
 		}
 	}
-	second.checkPort(ctx, addresses, p.altPort, listeners)
+	p.checkPort(ctx, addresses, p.altPort, listeners)
 	for i, a := range wait.Map(names, len(names), func(name string) setup.Answer {
 		via := maps.Clone(p.altNames)
 		maps.DeleteFunc(via, func(node, _ string) bool { return node == name || p.hosts[node] == nil })
@@ -198,15 +245,6 @@ func (p *preflight) checkLinks(ctx context.Context, own map[string]netip.Addr, p
 		}
 		return ask(ctx, p.hosts[name], setup.Question{Via: via})
 	}) {
-		second.addAll(names[i], a.Problems)
-	}
-	problems := first.problems
-	for _, text := range second.problems {
-		problems = append(problems, "second link: "+text)
-	}
-	if oneWorks := len(first.problems) == 0 || len(second.problems) == 0; oneWorks && p.joiner != "" {
-		p.doubts = append(p.doubts, problems...)
-	} else {
-		p.problems = append(p.problems, problems...)
+		p.addAll(names[i], a.Problems)
 	}
 }

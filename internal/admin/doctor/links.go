@@ -47,7 +47,7 @@ func redundancy(ctx context.Context, h *host, out *notes) error {
 	bonded := len(under) > 0 && slices.Contains([]string{"bond", "team"}, under[0].Info.Kind)
 	if usesDLM := h.Conf.DLM.Wanted || h.hasLockspaces(); usesDLM && len(under) == 2 && !bonded && !h.Conf.DLM.SCTP {
 		out.warn("man cluster.conf # dlm", "DLM uses only the first cluster link; if %s fails, no node is fenced, and LVM and GFS2 block on all nodes; "+
-			"bond that link; %s", under[0].Name, sctpFallback)
+			"bond that link, or remove the second one with ccs --rmalt; %s", under[0].Name, sctpFallback)
 	}
 	switch {
 	case len(under) == 2 && under[0].Name == under[1].Name && under[0].Info.Kind != "bond":

@@ -51,6 +51,9 @@ type Question struct {
 	Corosync string `json:",omitempty"`
 	// Networks asks only for this host's other networks, and for the addresses of Nodes.
 	Networks bool `json:",omitempty"`
+	// Cable is the name of a new pair. With Networks, it also asks for Network.Direct and Answer.UsesDLM. Both hosts get
+	// it at the same time.
+	Cable string `json:",omitempty"`
 	// Via asks only for the logins to these nodes, each at the given address.
 	Via map[string]string `json:",omitempty"`
 	// BMC asks only for the identity of a BMC.
@@ -64,6 +67,7 @@ type Answer struct {
 	Unreachable []string              `json:"Unheard"` // the nodes in Exchange.Expect whose packets did not arrive
 
 	Networks []Network `json:",omitempty"`
+	UsesDLM  bool      `json:",omitempty"` // cmand would start DLM for the host's LVM or GFS2
 
 	BootConflicts cluster.BootConflicts `json:",omitempty"`
 

@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"os/exec"
 	"slices"
 	"strings"
 
+	"fangnetz/internal/host/cable"
+	"fangnetz/internal/host/storage"
 	"fangnetz/internal/sys/netlink"
 	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/sys/wait"
@@ -18,6 +21,7 @@ import (
 type Network struct {
 	Address netip.Prefix
 	Flaw    string `json:",omitempty"` // why it is chosen only on request
+	Direct  bool   `json:",omitempty"` // it is a direct cable to the other host
 }
 
 func otherNetworks(ctx context.Context, q Question) (a Answer) {
@@ -31,7 +35,24 @@ func otherNetworks(ctx context.Context, q Question) (a Answer) {
 		a.Problems = append(a.Problems, "cannot list its addresses: "+err.Error())
 	}
 	a.Networks = parseNetworks(string(list), links, a.Addresses[q.Self])
+	if q.Cable != "" && slices.ContainsFunc(a.Networks, func(n Network) bool { return n.Flaw == "" }) {
+		a.findCables(ctx, q.Cable, a.Addresses[q.Self])
+	}
 	return a
+}
+
+// findCables also greets from the address of the node name, which can reveal a switch that forwards the greeting.
+func (a *Answer) findCables(ctx context.Context, cluster string, name netip.Addr) {
+	own := []net.IP{name.AsSlice()}
+	for _, n := range a.Networks {
+		own = append(own, n.Address.Addr().AsSlice())
+	}
+	direct := cable.Find(ctx, cluster, own)
+	for i := range a.Networks {
+		a.Networks[i].Direct = slices.ContainsFunc(direct, own[i+1].Equal)
+	}
+	host := storage.Local()
+	a.UsesDLM = host.LVMLocking() == storage.LockingDLM || len(host.ConfiguredMounts()) > 0
 }
 
 // parseNetworks reads the output of ip -o address. `own` is the address of the node name.

@@ -6,6 +6,7 @@
 package cable
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -21,6 +22,7 @@ const (
 	greetingPause = 200 * time.Millisecond
 	greetingTime  = time.Second // how long a greeting counts
 	inspectPause  = 2 * time.Second
+	findTime      = 3 * time.Second // also covers a later start of the peer
 	// switchTime is how long the sign of a switch counts. The kernel forgets its neighbours when the switch reboots.
 	switchTime = 10 * time.Minute
 )
@@ -30,7 +32,7 @@ var wires = []string{"", "bond", "team", "veth"}
 
 // Watcher watches for the cable. Its zero value is ready for use.
 type Watcher struct {
-	proof atomic.Pointer[proof]
+	proofs atomic.Pointer[[]proof]
 }
 
 type proof struct {
@@ -39,14 +41,29 @@ type proof struct {
 }
 
 // Direct reports whether the peer's greeting has arrived within the last second, on a card that leads to nobody else.
-func (w *Watcher) Direct() bool { return w.Address() != nil }
+func (w *Watcher) Direct() bool { return len(w.addresses()) > 0 }
 
-// Address returns this host's address on the cable while Direct is true, and otherwise nil.
-func (w *Watcher) Address() net.IP {
-	if p := w.proof.Load(); p != nil && time.Now().Before(p.until) {
-		return p.address
+// addresses returns this host's addresses on direct cables.
+func (w *Watcher) addresses() (all []net.IP) {
+	for _, p := range *cmp.Or(w.proofs.Load(), new([]proof)) {
+		if time.Now().Before(p.until) {
+			all = append(all, p.address)
+		}
 	}
-	return nil
+	return all
+}
+
+// Find returns those of the addresses `own` that are on a direct cable. The peer must call it at the same time.
+func Find(ctx context.Context, cluster string, own []net.IP) (direct []net.IP) {
+	ctx, cancel := context.WithTimeout(ctx, findTime)
+	defer cancel()
+	var w Watcher
+	go w.Run(ctx, cluster, func() []net.IP { return own }, func() bool { return true })
+	for len(direct) == 0 && wait.Sleep(ctx, greetingPause) == nil {
+		direct = w.addresses()
+	}
+	_ = wait.Sleep(ctx, greetingTime) // the peer may need further greetings
+	return direct
 }
 
 // Run watches the cards below the addresses `own` until ctx ends. It greets only while `receives` is true, so that the
@@ -57,7 +74,7 @@ func (w *Watcher) Run(ctx context.Context, cluster string, own func() []net.IP, 
 		return
 	}
 	defer s.close()
-	defer w.proof.Store(nil)
+	defer w.proofs.Store(nil)
 	v := view{prefix: "fangnetz " + cluster + "\x00", peers: map[int]peer{}}
 	for emptied := time.Now(); wait.Sleep(ctx, greetingPause) == nil; {
 		if time.Since(v.inspected) >= inspectPause {
@@ -69,7 +86,7 @@ func (w *Watcher) Run(ctx context.Context, cluster string, own func() []net.IP, 
 		for card, text := range s.receive() {
 			v.hear(card, text, arrived)
 		}
-		w.proof.Store(v.proof())
+		w.proofs.Store(new(v.proofs()))
 		if receives() {
 			for _, p := range v.ports {
 				s.send(p.card, v.prefix+p.hardware)
@@ -156,18 +173,16 @@ func (v *view) hear(card int, text string, at time.Time) {
 	}
 }
 
-// proof returns the latest proof of a cable, or nil. The greetings of one round prove nothing, because the frame that
+// proofs returns the latest proof of each cable. The greetings of one round prove nothing, because the frame that
 // reveals a switch may still be on its way.
-func (v *view) proof() (latest *proof) {
+func (v *view) proofs() (all []proof) {
 	if time.Since(v.switched) < switchTime {
 		return nil
 	}
 	for _, port := range v.ports {
-		p := v.peers[port.card]
-		until := p.last.Add(greetingTime)
-		if port.isWire && p.last.After(p.first) && (latest == nil || until.After(latest.until)) {
-			latest = &proof{port.address, until}
+		if p := v.peers[port.card]; port.isWire && p.last.After(p.first) {
+			all = append(all, proof{port.address, p.last.Add(greetingTime)})
 		}
 	}
-	return latest
+	return all
 }

@@ -94,7 +94,7 @@ func (s *site) await(want string) {
 }
 
 func (s *site) addresses() string {
-	return fmt.Sprint(s.watchers[0].Address(), " ", s.watchers[1].Address())
+	return fmt.Sprint(s.watchers[0].addresses(), " ", s.watchers[1].addresses())
 }
 
 func (s *site) neverDirect() {
@@ -106,7 +106,7 @@ func (s *site) neverDirect() {
 	}
 }
 
-const onLink1, none = "10.0.1.1 10.0.1.2", "<nil> <nil>"
+const onLink1, none = "[10.0.1.1] [10.0.1.2]", "[] []"
 
 func TestWiring(t *testing.T) {
 	prereq.System(t)
@@ -114,6 +114,7 @@ func TestWiring(t *testing.T) {
 	var cases sync.WaitGroup // they only wait, so -parallel need not limit them
 	for _, c := range []struct{ name, script, want string }{
 		{"a cable beside a switch", cluster + "cable 1; address 1 eth1; peers 1 eth1", onLink1},
+		{"two cables", "cable 0; address 0 eth0; cable 1; address 1 eth1", "[10.0.0.1 10.0.1.1] [10.0.0.2 10.0.1.2]"},
 		{"a cable below a bridge", cluster + "cable 1; bridge 1; address 1 br1; peers 1 br1", onLink1},
 		{"a forwarding switch with only the two hosts", "switch 1 sw 4; address 1 eth1", onLink1},
 		{"a cable without a cluster address", cluster + "cable 1; address 2 eth1", none},
@@ -154,7 +155,7 @@ func TestChanges(t *testing.T) {
 	s.run("on s ip link set a1 up")
 	s.await(onLink1)
 	s.deaf.Store(true)
-	s.await("<nil> 10.0.1.2")
+	s.await("[] [10.0.1.2]")
 	s.deaf.Store(false)
 	s.await(onLink1)
 	s.run("neighbour 10.0.1.9 eth1")
@@ -187,7 +188,7 @@ func TestOtherCluster(t *testing.T) {
 		v := view{prefix: "fangnetz alpha\x00", ports: []port{{card: 1, isWire: true}}, peers: map[int]peer{}}
 		v.hear(1, "fangnetz alpha\x00peer01", time.Now().Add(-greetingPause))
 		v.hear(1, text, time.Now())
-		if got := v.proof() != nil; got != want {
+		if got := v.proofs() != nil; got != want {
 			t.Errorf("after %q, there is a cable: %v; want %v", text, got, want)
 		}
 	}

@@ -13,6 +13,9 @@ type settings struct {
 	services map[string]Service // keyed by type, vm or service; <resource-defaults> changes them
 }
 
+// DefaultPort is the UDP port of corosync.
+const DefaultPort = 5405
+
 // defaults returns the values that apply if cluster.conf does not set them. The comments cite the source of
 // the values taken from RHCS.
 func defaults() settings {
@@ -20,7 +23,7 @@ func defaults() settings {
 		config: Config{
 			// docs/dev/rhcs/cluster.conf.md, "cman, multicast, altmulticast, uidgid"
 			TTL:  1,
-			Port: 5405, // same source as TTL
+			Port: DefaultPort, // same source as TTL
 			Totem: Totem{
 				// docs/dev/rhcs/cluster.conf.md, "totem"
 				Token:   10 * time.Second,

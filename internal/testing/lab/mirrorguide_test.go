@@ -13,11 +13,11 @@ import (
 // TestMirrorGuide follows docs/mirror.md, and makes the slips that the product must explain.
 func TestMirrorGuide(t *testing.T) {
 	prereq.Long(t)
-	r := newMirrorRig(t, 3)
+	r := newCabledMirrorRig(t)
 	r.both(t, "modprobe nfsv4")
 	var newest ack
 	r.follow(t, manualPage(t, "mirror.md"), map[string]func(){
-		"host1# ccs --change": func() { r.sh(t, r.host1, restToken); r.sh(t, r.Hosts[2], "sync") },
+		"both# lvcreate -n web": func() { r.sh(t, r.host1, restToken); r.sh(t, r.Hosts[2], "sync") },
 		"host1# drbdadm primary web": func() {
 			r.sh(t, r.host1, "qemu-img convert -O qcow2 /srv/guest.img web.qcow2; echo '"+counterXML("web", "/dev/drbd0", false)+"' >web.xml")
 		},

@@ -53,7 +53,18 @@ const mirrorReboot = "#!/bin/sh\nsetsid sh -c 'echo stopping >/run/stopping; sys
 func newMirrorRig(t testing.TB, hosts int) *mirrorRig { return newSlowedMirrorRig(t, hosts, 2) }
 
 func newSlowedMirrorRig(t testing.TB, hosts, slowdown int) *mirrorRig {
-	r := &mirrorRig{sanRig: newSlowedSANRig(t, hosts, slowdown)}
+	return mirrorRigIn(t, newSlowedSANRig(t, hosts, slowdown))
+}
+
+// newCabledMirrorRig has the wiring of the guide. The other rigs have a second switch in place of the direct cable.
+func newCabledMirrorRig(t testing.TB) *mirrorRig {
+	rig := newSlowedSANRig(t, 3, 2)
+	rig.UseDirectCable()
+	return mirrorRigIn(t, rig)
+}
+
+func mirrorRigIn(t testing.TB, rig *sanRig) *mirrorRig {
+	r := &mirrorRig{sanRig: rig}
 	r.pair = r.Hosts[:2]
 	for _, h := range r.Hosts[2:] {
 		r.check(t, errors.Join(h.FitLocalDisk(), h.WriteFile("/etc/rc.local", witnessBoot, 0o755), h.WriteFile("/etc/nfs.conf", exportRoot, 0o644)))

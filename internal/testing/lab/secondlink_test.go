@@ -22,10 +22,14 @@ func altNamesOn(link Link, hosts []*Host) (edits []string) {
 	return edits
 }
 
-var asInTutorial = append(withAltNames([]*Host{{number: 1}, {number: 2}}), `outage_timeout="180"`, `outage_timeout="40"`)
+var asInTutorial = withAltNames([]*Host{{number: 1}, {number: 2}})
 
 func twoLinkCluster(t *testing.T, nodes int, edits ...string) *witnessPair {
-	p := witnessPairIn(t, rack(t, nodes, programs(t)...), "vm1", "vm2")
+	return twoLinkClusterIn(t, rack(t, nodes, programs(t)...), edits...)
+}
+
+func twoLinkClusterIn(t *testing.T, l *Lab, edits ...string) *witnessPair {
+	p := witnessPairIn(t, l, "vm1", "vm2")
 	if edits == nil {
 		edits = withAltNames(p.Hosts)
 	}
@@ -163,7 +167,9 @@ func TestExplicitPathsComeFirst(t *testing.T) {
 // TestTutorialPairOutlastsItsSwitch keeps only the direct cable, for much longer than outage_timeout.
 func TestTutorialPairOutlastsItsSwitch(t *testing.T) {
 	prereq.Long(t)
-	p := twoLinkCluster(t, 2, asInTutorial...)
+	l := rack(t, 2, programs(t)...)
+	l.UseDirectCable()
+	p := twoLinkClusterIn(t, l, append(withAltNames(l.Hosts), shortOutage...)...)
 	defer p.notFenced(t, time.Now())
 	for i, h := range p.Hosts {
 		defer p.spared(t, h, p.guests[i])()
@@ -205,4 +211,38 @@ func TestSetupWithSecondLink(t *testing.T) {
 	wantOutput(t, s.host2, join+" -i", host3.ClusterName()+" has joined")
 	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate")
 	wantOutput(t, host3, "cat "+confFile, `<altname name="`+host3.Address(Public)+`"/>`)
+}
+
+// TestSetupWithCable names the nodes on the switch. A third node joins later.
+func TestSetupWithCable(t *testing.T) {
+	prereq.Long(t)
+	s := &story{Lab: rack(t, 3, programs(t)...), watches: map[string]*Watch{}}
+	s.UseDirectCable()
+	must(t, s.PowerOn(t.Context()))
+	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
+	s.prepareSetup(t)
+	cableAsSecondLink(t, s.Lab)
+	host3, setup := s.Hosts[2], "ccs --setup alpha"+withBMCs(s.host1, s.host2)
+	shell(t, host3, "ip address flush dev eth1")
+	withoutLink := setup + " --dry-run | tee /root/out; ! grep altname /root/out"
+
+	must(t, s.host1.Cut(t.Context(), Cluster))
+	wantOutput(t, s.host1, withoutLink, "The hosts also share 192.168.20.0/24", "All checks have passed")
+	must(t, s.host1.Mend(t.Context(), Cluster))
+	shell(t, s.host2, "nft 'add table ip f; add chain ip f in { type filter hook input priority 0; }; add rule ip f in iif eth1 tcp dport 22 reject'")
+	wantOutput(t, s.host1, withoutLink, "The direct cable 192.168.20.0/24 stays unused", "open its SSH port", "All checks have passed")
+	shell(t, s.host2, "nft delete table ip f; mkdir -p /etc/lvm; echo 'global { use_lvmlockd = 1 }' >/etc/lvm/lvmlocal.conf")
+	wantOutput(t, s.host1, withoutLink, "stays unused, because DLM", "All checks have passed")
+	shell(t, s.host2, "rm /etc/lvm/lvmlocal.conf")
+	wantOutput(t, s.host1, setup, "The second cluster link is the direct cable 192.168.20.0/24.", "Cluster alpha is running")
+	wantOutput(t, s.host2, "cat "+confFile, `<altname name="`+s.host2.Address(Cluster)+`"/>`)
+	wantOutput(t, s.host2, setup, "No change")
+
+	defer s.notFenced(t, time.Now())
+	join := "ccs --joinnode" + withBMCs(host3)
+	remove := fmt.Sprintf("ccs --rmalt %s; ccs --rmalt %s; ccs --sync --activate", s.host1.ClusterName(), s.host2.ClusterName())
+	wantOutput(t, s.host2, join, "nothing was changed", remove)
+	shell(t, s.host2, remove)
+	wantOutput(t, s.host2, join, host3.ClusterName()+" has joined")
+	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate")
 }
