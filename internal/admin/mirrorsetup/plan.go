@@ -65,6 +65,9 @@ resource "%s" {
 		cram-hmac-alg sha256;
 		shared-secret "%s";
 		max-buffers 16384; # by default, a resynchronization cannot exceed 40 MiB/s
+		ping-int 1; # by default, the guests stall for over 10 s when the peer is lost
+		ping-timeout 30; # in tenths of a second
+		socket-check-timeout 5; # by default, each connection first waits for ping-timeout
 	}
 	disk {
 		fencing resource-and-stonith;

@@ -19,7 +19,7 @@ const (
 	replyTime = 2 * time.Second // from the first ping
 )
 
-// Blocks reports whether this node's writes may be waiting for a peer. DRBD itself needs about ten seconds to notice a
+// Blocks reports whether this node's writes may be waiting for a peer. DRBD itself can need ten seconds to notice a
 // dead link, so the replication addresses of that peer are pinged. `exceptManaged` leaves out the resources that cmand manages.
 func Blocks(ctx context.Context, node string, exceptManaged bool) bool {
 	if !Loaded("") { // drbdsetup would load the module

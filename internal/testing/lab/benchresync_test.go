@@ -30,9 +30,9 @@ func BenchmarkMirrorResync(b *testing.B) {
 	r.both(b, "cp /tmp/web.res /etc/drbd.d; drbdadm adjust web")
 	r.resynchronize(b, results, "addmirror", time.Hour)
 	results.add("tcp-MiB/s", r.copyOverTCP(b))
-	r.limitLink(b, 1000)
+	r.limitLink(b, Public, 1000)
 	r.resynchronize(b, results, "1000Mbit", time.Hour)
-	r.limitLink(b, 100)
+	r.limitLink(b, Public, 100)
 	r.resynchronize(b, results, "100Mbit", 20*time.Second)
 	r.judge(b, "web")
 	results.report(b)
@@ -71,10 +71,10 @@ func (r *mirrorRig) copyOverTCP(b *testing.B) (mibPerSecond float64) {
 }
 
 // limitLink sets the speed of the switch's ports. Each port queues 50 ms.
-func (r *mirrorRig) limitLink(b *testing.B, megabits int) {
+func (r *mirrorRig) limitLink(b *testing.B, link Link, megabits int) {
 	for _, h := range r.pair {
 		rate, latency := fmt.Sprint(1000*megabits/r.clock.slowdown, "kbit"), fmt.Sprint(50*r.clock.slowdown, "ms")
-		if out, err := exec.Command("tc", "qdisc", "replace", "dev", h.port(Public), "root", "tbf", "rate", rate, "burst", "128k", "latency", latency).CombinedOutput(); err != nil {
+		if out, err := exec.Command("tc", "qdisc", "replace", "dev", h.port(link), "root", "tbf", "rate", rate, "burst", "128k", "latency", latency).CombinedOutput(); err != nil {
 			b.Fatalf("tc: %v: %s", err, out)
 		}
 	}
