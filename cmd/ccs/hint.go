@@ -70,12 +70,11 @@ func (c *command) effectsOn(ctx context.Context, h host, text string) []string {
 	if !ok || !c.terminal {
 		return nil
 	}
-	active, err1 := m.client.Config(ctx, 0)
-	st, err2 := m.client.Status(ctx)
-	if err1 != nil || err2 != nil {
+	active, err := m.client.Config(ctx, 0)
+	if err != nil {
 		return nil
 	}
-	if lines := c.effects(ctx, active.Text, []byte(text), st); len(lines) > 0 {
+	if lines := c.effects(ctx, m.client, active.Text, []byte(text)); len(lines) > 0 {
 		return lines
 	}
 	return []string{"No setting has changed, apart from config_version."}

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/model/conf"
 )
 
 // prefer implements --prefer.
@@ -34,8 +34,8 @@ func (c *command) preferNode(ctx context.Context, service string) error {
 	}
 	service = l.state.FindService(service)
 	edit := func(l *live) ([]byte, error) { return setup.Prefer(l.text, l.config, service, node.Name) }
-	l, changed, err := c.update(ctx, l, edit, func(_ context.Context, l *live, _ []byte, warnings []string) ([]string, error) {
-		return warnings, c.refuseWarnings(l.startedByUpdate())
+	l, changed, err := c.update(ctx, l, edit, func(ctx context.Context, l *live, next []byte, warnings []string) ([]string, error) {
+		return warnings, c.refuseWarnings(l.startedByUpdate(ctx, next))
 	})
 	if err != nil {
 		return err
@@ -45,11 +45,14 @@ func (c *command) preferNode(ctx context.Context, service string) error {
 	return nil
 }
 
-// startedByUpdate describes the services that an administrator has stopped, because any update starts them.
-func (l *live) startedByUpdate() (warnings []string) {
-	for _, start := range conf.Starts(l.config, l.state) {
-		if l.state.Service(start.Service).Incident == nil {
-			warnings = append(warnings, start.Service+" is stopped but not disabled, so the update would start it")
+// startedByUpdate describes the services that an administrator has stopped, and that an update starts. Without a
+// forecast, it may start any of them.
+func (l *live) startedByUpdate(ctx context.Context, next []byte) (warnings []string) {
+	forecast, err := l.client.Forecast(ctx, next, "")
+	for _, s := range l.state.Services {
+		starts := err != nil || slices.ContainsFunc(forecast, func(i cluster.Impact) bool { return i.Service == s.Name && i.To != "" })
+		if s.State == cluster.Stopped && s.Incident == nil && starts {
+			warnings = append(warnings, s.Name+" is stopped but not disabled, so the update would start it")
 		}
 	}
 	return warnings

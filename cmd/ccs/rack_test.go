@@ -296,6 +296,12 @@ func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
 	return answer, err
 }
 
+func (r *rack) Forecast(_ context.Context, text []byte, released string) ([]cluster.Impact, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return wiretest.Forecast(r.active(), r.services, text, released)
+}
+
 func (r *rack) Objections(context.Context, []byte) ([]string, error) { return r.objections, nil }
 
 func (r *rack) Update(_ context.Context, base, _ string, text []byte) (wire.UpdateAnswer, error) {

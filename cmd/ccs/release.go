@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/conf"
 )
@@ -18,6 +19,8 @@ func (c *command) releaseVM(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("cannot release %s: %w", service, err)
 	}
+	next, _ := backup.WithoutVM(l.text, name) // the release reports that error
+	forecast, _ := l.client.Forecast(ctx, next, service)
 	released, err := l.client.Release(ctx, service)
 	refusal, isRefusal := errors.AsType[*wire.Refusal](err)
 	switch {
@@ -35,10 +38,8 @@ func (c *command) releaseVM(ctx context.Context, name string) error {
 	if advice := l.state.Service(service).AfterRelease(); advice != "" {
 		fmt.Fprintln(c.stderr, advice)
 	}
-	for _, start := range conf.Starts(l.config, l.state) {
-		if start.Service != service {
-			c.hint("%s (%s)", start, conf.Consequences(l.config, l.state)(start))
-		}
+	for _, other := range conf.Consequences(nil, forecast) {
+		c.hint("%s", other)
 	}
 	return nil
 }

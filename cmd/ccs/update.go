@@ -13,7 +13,6 @@ import (
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/resource"
-	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/wait"
@@ -210,6 +209,7 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 		for _, change := range l.pendingChanges(ctx) {
 			warnings = append(warnings, fmt.Sprintf("the update replaces an edit of %s that was never activated: %s", l.conf, change))
 		}
+		effects := c.effects(ctx, l.client, l.text, next)
 		if err == nil && !c.q.has("dry-run") {
 			err = l.activate(ctx, next)
 			if err != nil { // another update may still be in progress
@@ -217,7 +217,7 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 			}
 		}
 		if err == nil {
-			l, err = c.updated(ctx, l, next, warnings)
+			l, err = c.updated(l, next, effects, warnings)
 			return l, true, err
 		}
 		newer, again := c.openLive(ctx)
@@ -254,8 +254,7 @@ func (l *live) pendingChanges(ctx context.Context) []conf.Change {
 	return conf.Diff(active, edited)
 }
 
-func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []string) (*live, error) {
-	effects := c.effects(ctx, l.text, next, l.state)
+func (c *command) updated(l *live, next []byte, effects, warnings []string) (*live, error) {
 	for _, line := range effects {
 		c.println("%s", line)
 	}
@@ -281,13 +280,16 @@ func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []
 }
 
 // effects describes an update as ccs_tool diff does.
-func (c *command) effects(ctx context.Context, active, next []byte, st cluster.Status) []string {
+func (c *command) effects(ctx context.Context, cmand *wire.Client, active, next []byte) (lines []string) {
 	before, err1 := conf.Parse("active", active)
 	after, err2 := conf.Parse(defaultFile, next)
 	if err1 != nil || err2 != nil {
 		return nil
 	}
 	agents, _, _ := resource.Known(ctx, c.agents) // without them, a changed service is described in less detail
-	config, _ := after.Config()
-	return conf.Describe(resource.Diff(agents, before, after), config, st)
+	forecast, _ := cmand.Forecast(ctx, next, "")  // the lines say if there is none
+	for _, one := range conf.Consequences(resource.Diff(agents, before, after), forecast) {
+		lines = append(lines, one.String())
+	}
+	return lines
 }

@@ -358,7 +358,7 @@ func (c *command) previewWitness(ctx context.Context, l *live, w witnessPlan) er
 		return err
 	}
 	c.announce(w)
-	_, err = c.updated(ctx, l, next, warnings)
+	_, err = c.updated(l, next, c.effects(ctx, l.client, l.text, next), warnings)
 	return err
 }
 

@@ -33,11 +33,6 @@ func (c *command) compare(q options, doc *conf.Document) int {
 		fmt.Fprintln(c.stderr, noAnswer(err))
 		return 2
 	}
-	st, err := c.client.Status(q.ctx)
-	if err != nil {
-		fmt.Fprintln(c.stderr, noAnswer(err))
-		return 2
-	}
 	config, _ := doc.Config()
 	// If this host's agents cannot be read, continue without them; ccs_tool check reports that error.
 	agents, _, _ := resource.Known(q.ctx, c.host.Resources)
@@ -45,7 +40,8 @@ func (c *command) compare(q options, doc *conf.Document) int {
 	if len(changes) == 0 {
 		return 0
 	}
-	for _, line := range conf.Describe(changes, config, st) {
+	forecast, _ := c.client.Forecast(q.ctx, doc.Bytes(), "") // the lines say if there is none
+	for _, line := range conf.Consequences(changes, forecast) {
 		fmt.Fprintln(c.stdout, line)
 	}
 	if now, _ := running.Config(); config.Version <= now.Version {

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/wiretest"
 )
 
 // What an update does to the resources of a service is said before.
@@ -44,5 +47,20 @@ func TestDiffOfServices(t *testing.T) {
 				t.Errorf("diff = %+v; want %+v", got, want)
 			}
 		})
+	}
+}
+
+// formerCmand is of release 0.11, which has no forecast.
+type formerCmand struct{ wire.Backend }
+
+func TestDiffPromisesNothingWithoutAForecast(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("c", []byte(strings.NewReplacer(`"7"`, `"8"`, `path="/a"`, `path="/b"`).Replace(fine)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	wiretest.Serve(t, formerCmand{&fakeCmand{running: fine, services: beside}}, true)
+	want := result{"vm:web: path /a -> /b (cmand gave no forecast, so the effect on the service is unknown)\n", "", 1}
+	if got := ccsTool("diff", "c"); got != want {
+		t.Errorf("diff = %+v; want %+v", got, want)
 	}
 }

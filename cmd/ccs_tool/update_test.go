@@ -218,3 +218,7 @@ func TestFirstWord(t *testing.T) {
 		t.Errorf("ccs_tool -V = %+v; want the version", got)
 	}
 }
+
+func (f *fakeCmand) Forecast(_ context.Context, text []byte, released string) ([]cluster.Impact, error) {
+	return wiretest.Forecast(f.running, f.services, text, released)
+}

@@ -21,6 +21,8 @@ type Proposal struct {
 	Next   *conf.Document
 	Active *conf.Document  // nil if the cluster is not running
 	Status *cluster.Status // nil if it is not known
+	// Forecast is what cmand expects the update to do. If it is nil, no effect on a service is reported.
+	Forecast []cluster.Impact
 	// Applying is true if Next is being activated, and false if it is only being checked. If it is false,
 	// a fence agent outside the agent directories is run only if the active configuration uses that agent.
 	Applying bool
@@ -47,7 +49,11 @@ func (h *Host) Check(ctx context.Context, p Proposal) (findings, effects conf.Fa
 	more, agents := resources(ctx, directory, p)
 	findings = slices.Concat(findings, more, h.missingOCF(p.Next, agents))
 	if p.Active != nil && !bytes.Equal(p.Active.Bytes(), conf.Portable(p.Next.Bytes())) {
-		effects = p.Next.Beside(p.Active, resource.Diff(agents, p.Active, p.Next), p.Status)
+		var consequences []conf.Consequence
+		if p.Forecast != nil {
+			consequences = conf.Consequences(resource.Diff(agents, p.Active, p.Next), p.Forecast)
+		}
+		effects = p.Next.Beside(p.Active, consequences)
 	}
 	for _, faults := range []conf.Faults{findings, effects} {
 		for i := range faults {

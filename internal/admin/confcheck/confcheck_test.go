@@ -82,7 +82,7 @@ func TestActiveFaultIsAWarning(t *testing.T) {
 // A new <service> is stopped everywhere, unlike a new VM, and the preview says so.
 func TestPreviewOfAnAddedService(t *testing.T) {
 	next := document(t, "2", `</service><vm name="v" autostart="0"/><service name="t" autostart="0">`)
-	_, effects := Remote.Check(t.Context(), Proposal{Next: next, Active: document(t, "1", ""), Status: &cluster.Status{}})
+	_, effects := Remote.Check(t.Context(), Proposal{Next: next, Active: document(t, "1", ""), Forecast: []cluster.Impact{{Service: "service:t"}, {Service: "vm:v"}}})
 	for _, want := range []string{"service:t added (its resources are stopped on every node first", "vm:v added (not started because autostart is 0; left running"} {
 		if !strings.Contains(effects.Error(), want) {
 			t.Errorf("the preview lacks %q:\n%v", want, effects)

@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The findings and the preview tell what will happen to an added VM that the cluster still has a record of.
+// The findings tell what will happen to an added VM that the cluster still has a record of.
 func TestAddedVMWithRecord(t *testing.T) {
 	h := ThisHost(t.TempDir())
 	h.Resources, h.Fence.Path = t.TempDir(), t.TempDir()
@@ -19,8 +19,8 @@ func TestAddedVMWithRecord(t *testing.T) {
 	findings, effects := h.Check(t.Context(), Proposal{Next: next, Active: document(t, "1", ""), Status: st})
 	got := findings.Error() + effects.Error()
 	for _, want := range []string{
-		"vm:stale may have changed on node7", "vm:stale added (not started until", "cmand record restore vm:stale current",
-		"the cluster has kept its record", "vm:kept added (will be started",
+		"vm:stale may have changed on node7", "cmand record restore vm:stale current",
+		"the cluster has kept its record",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the result lacks %q:\n%s", want, got)

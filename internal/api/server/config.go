@@ -55,6 +55,19 @@ func serveCheck(b wire.Backend, r *http.Request) (any, error) {
 	return checker.Check(r.Context(), text)
 }
 
+// serveForecast returns what an update would do to each service.
+//
+//	> POST /v1/config/forecast
+//	> <?xml version="1.0"?><cluster name="alpha" config_version="8">...
+//	< 200 [{"name":"vm:db","from":"node2","stops":true}]
+func serveForecast(f wire.Forecaster, r *http.Request) (any, error) {
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	return f.Forecast(r.Context(), text, r.URL.Query().Get("release"))
+}
+
 // serveConfigHistory lists the configurations that have been active.
 //
 //	> GET /v1/config/history

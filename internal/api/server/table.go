@@ -57,6 +57,7 @@ func routes() []route {
 		{"PUT", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveUpdate},
 		{"POST", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveObjections},
 		{"POST", wire.CheckPath, wire.Configure, wire.MaxConfig, serveCheck},
+		{"POST", wire.ForecastPath, wire.Configure, wire.MaxConfig, inspecting(serveForecast)},
 		{"POST", wire.TryPath, wire.Configure, wire.MaxConfig, inspecting(serveTry)},
 		{"GET", wire.HistoryPath, wire.Inspect, 0, serveConfigHistory},
 		{"POST", wire.ExpectedPath, wire.Configure, maxRequest, withJSON(serveExpected)},

@@ -119,7 +119,7 @@ func TestEachRequestTakesItsRight(t *testing.T) {
 		"GET /v1/console": wire.Operate, "GET /v1/console/viewers": wire.Operate, "GET /v1/reboot/log": wire.Configure,
 		"GET /v1/usage": wire.Inspect, "GET /v1/screenshot": wire.Operate, "POST /v1/services/preview": wire.Operate,
 		"POST /v1/services/act": wire.Operate, "POST /v1/migrations/abort": wire.Operate, "POST /v1/fence/rehearse": wire.Operate,
-		"GET /v1/config": wire.Configure, "PUT /v1/config": wire.Configure, "POST /v1/config": wire.Configure, "POST /v1/config/check": wire.Configure,
+		"GET /v1/config": wire.Configure, "PUT /v1/config": wire.Configure, "POST /v1/config": wire.Configure, "POST /v1/config/check": wire.Configure, "POST /v1/config/forecast": wire.Configure,
 		"POST /v1/expected": wire.Configure, "POST /v1/votes": wire.Configure, "POST /v1/kill": wire.Configure, "POST /v1/leave": wire.Configure,
 		"POST /v1/reboot": wire.Configure, "POST /v1/storage": wire.Configure, "POST /v1/fence/dlm": wire.Configure, "POST /v1/fence/drbd": wire.Configure,
 		"POST /v1/config/try": wire.Configure, "POST /v1/fence/prove": wire.Configure,

@@ -2,7 +2,10 @@ package wire
 
 import (
 	"context"
+	"net/url"
 	"time"
+
+	"fangnetz/internal/model/cluster"
 )
 
 // CheckPath is the path of the request that validates a cluster.conf.
@@ -32,4 +35,17 @@ type Finding struct {
 // Check asks cmand to validate a cluster.conf.
 func (c *Client) Check(ctx context.Context, text []byte) (CheckAnswer, error) {
 	return askWithin[CheckAnswer](ctx, c, time.Minute, "POST", CheckPath, text)
+}
+
+// ForecastPath is the path of the request that forecasts an update.
+const ForecastPath = "/v1/config/forecast"
+
+// Forecaster is a [Backend] that forecasts an update of cluster.conf.
+type Forecaster interface {
+	Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error)
+}
+
+// Forecast asks what an update would do to each service. `released` names a VM that the update releases, if any.
+func (c *Client) Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error) {
+	return askWithin[[]cluster.Impact](ctx, c, DryRunTime, "POST", ForecastPath+"?release="+url.QueryEscape(released), text)
 }

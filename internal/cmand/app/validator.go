@@ -20,7 +20,7 @@ func validator(p paths, libvirt *hypervisor.Host) daemon.Validator {
 		_, found, err := libvirt.VM(ctx, name)
 		return found, err
 	}
-	return func(ctx context.Context, next, active *conf.Document, st *cluster.Status, applying bool) (findings, effects conf.Faults) {
-		return h.Check(ctx, confcheck.Proposal{Next: next, Active: active, Status: st, Applying: applying})
+	return func(ctx context.Context, next, active *conf.Document, st *cluster.Status, forecast []cluster.Impact, applying bool) (findings, effects conf.Faults) {
+		return h.Check(ctx, confcheck.Proposal{Next: next, Active: active, Status: st, Forecast: forecast, Applying: applying})
 	}
 }

@@ -9,6 +9,7 @@ var (
 	_ wire.ConsoleBackend = (*Daemon)(nil)
 	_ wire.GuestBackend   = (*Daemon)(nil)
 	_ wire.HookLogReader  = (*Daemon)(nil)
+	_ wire.Forecaster     = (*Daemon)(nil)
 	_ wire.Inspector      = (*Daemon)(nil)
 	_ wire.Notifier       = (*Daemon)(nil)
 	_ wire.Rebooter       = (*Daemon)(nil)

@@ -75,3 +75,19 @@ func TestStatusOfALostNodeUsesTheForecast(t *testing.T) {
 		}
 	})
 }
+
+func TestForecastQuotesNoSecret(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		for vms, fails := range map[string]bool{
+			`<vm name="a" status_program="check --password hunter2"/>`: false,
+			`<vm name="a" passwd=hunter2"/>`:                           true,
+			`<vm name="a"/></rm><totem secauth="hunter2"/><rm>`:        true,
+			`<vm name="a" passwd="x" hunter2/>`:                        true,
+		} {
+			forecast, err := c.Node(1).Forecast(t.Context(), []byte(config(3, 1, vms)), "")
+			if got := fmt.Sprint(forecast, err); strings.Contains(got, "hunter2") || (err != nil) != fails || !fails && forecast[0].To == "" {
+				t.Errorf("Forecast(%s) = %s", vms, got)
+			}
+		}
+	})
+}

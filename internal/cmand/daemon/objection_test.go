@@ -89,7 +89,7 @@ func TestUpdateThatTheRingCannotFollow(t *testing.T) {
 
 func TestSlownessIsNoFaultOfTheFile(t *testing.T) {
 	adjust := func(_ cluster.NodeID, o *daemon.Options) {
-		o.Validate = func(context.Context, *conf.Document, *conf.Document, *cluster.Status, bool) (_, _ conf.Faults) {
+		o.Validate = func(context.Context, *conf.Document, *conf.Document, *cluster.Status, []cluster.Impact, bool) (_, _ conf.Faults) {
 			time.Sleep(time.Minute)
 			return nil, nil
 		}

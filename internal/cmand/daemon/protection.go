@@ -10,6 +10,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/wiring"
 )
 
@@ -69,6 +70,28 @@ func (d *Daemon) WhatIf(ctx context.Context, up []string) (cluster.Forecast, err
 		ids = ids.With(n.ID)
 	}
 	return m.WhatIf(ids, deviceProblem)
+}
+
+// Forecast implements wire.Forecaster. It ignores config_version. Its errors quote nothing from the text, which has passwords.
+func (d *Daemon) Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error) {
+	m, _, err := d.forecastInputs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	active, _ := conf.Parse("active", []byte(m.Config)) // the manager has parsed it
+	next, err := conf.Parse("cluster.conf", conf.Portable(text))
+	if err == nil {
+		next, err = conf.Parse("cluster.conf", next.WithVersion(m.Conf().Version+1))
+	}
+	// The manager is made only for the files that an update accepts.
+	if err != nil || !append(next.Check().Since(active.Check()), next.Beside(active, nil)...).Pushable() {
+		return nil, &wire.Refusal{Code: wire.Invalid, Message: "the configuration has errors; see ccs_tool check"}
+	}
+	impacts, err := m.Impacts(string(next.Bytes()), released)
+	if err != nil {
+		return nil, &wire.Refusal{Code: wire.Invalid, Message: "the cluster would refuse the update now; see ccs_tool check"}
+	}
+	return impacts, nil
 }
 
 func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {

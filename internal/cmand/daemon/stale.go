@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -38,9 +39,11 @@ func (d *Daemon) checkBase(ctx context.Context, base string, next, active *conf.
 	}
 	nearest := d.nearestVersion(ctx, next, active)
 	changes := conf.Missing(nearest, active, next)
-	st, _ := d.Status(ctx) // the proposal fails if cmand is stopping
+	st, _ := d.Status(ctx)                           // the proposal fails if cmand is stopping
+	forecast, _ := d.Forecast(ctx, next.Bytes(), "") // it fails only for an update that is refused
 	stops := func(c conf.Change) bool {
-		return (c.Effect == conf.Added || c.Effect == conf.Parts) && st.Service(c.Service).Owner != 0
+		foreseen := slices.ContainsFunc(forecast, func(i cluster.Impact) bool { return i.Service == c.Service && i.Stops })
+		return foreseen || (c.Effect == conf.Added || c.Effect == conf.Parts) && st.Service(c.Service).Owner != 0
 	}
 	earlier, _ := nearest.Config()
 	c, _ := next.Config()

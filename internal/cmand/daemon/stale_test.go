@@ -113,3 +113,18 @@ func TestUpdateOfTheOwnFileNamesTheReplacedEdit(t *testing.T) {
 		}
 	})
 }
+
+// Version 2 has freed vm:b from its dependency on a disabled VM.
+func TestStaleCopyThatStopsADependentVM(t *testing.T) {
+	const off = `<vm name="a"/><vm name="off" autostart="0"/>`
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		c.World.Define("b", 1)
+		for i, b := range []string{`<vm name="b" depend="vm:off"/>`, `<vm name="b"/>`, `<vm name="b" depend="vm:off"/>`} {
+			got, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(3, 2+i, off+b)))
+			if refused := strings.Contains(got.Problem, "would stop a running service"); err != nil || refused != (i == 2) {
+				t.Errorf("version %d: %+v, %v", 2+i, got, err)
+			}
+			c.Pass(10 * time.Second)
+		}
+	})
+}

@@ -14,7 +14,7 @@ import (
 // Validator checks a new configuration as a replacement for the active one; see package confcheck.
 // `applying` is true for an update, and false if the file is only being checked. `findings` are the
 // problems in the file itself, and `effects` are the consequences of activating it in the running cluster.
-type Validator func(ctx context.Context, next, active *conf.Document, st *cluster.Status, applying bool) (findings, effects conf.Faults)
+type Validator func(ctx context.Context, next, active *conf.Document, st *cluster.Status, forecast []cluster.Impact, applying bool) (findings, effects conf.Faults)
 
 // verdict is a Validator's result, and the configuration that was active then.
 type verdict struct {
@@ -50,7 +50,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 	}
 	config, _ := active.Config()
 	if d.o.Validate == nil {
-		return verdict{next.Check().Since(active.Check()), next.Beside(active, nil, nil), config, active}, nil
+		return verdict{next.Check().Since(active.Check()), next.Beside(active, nil), config, active}, nil
 	}
 	st, err := d.Status(ctx)
 	if err != nil {
@@ -61,7 +61,8 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 	v, err := wait.Call(end, func(ctx context.Context) (verdict, error) {
 		ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 		defer cancel()
-		findings, effects := d.o.Validate(ctx, next, active, &st, applying)
+		forecast, _ := d.Forecast(ctx, next.Bytes(), "") // it fails only for an update that is refused
+		findings, effects := d.o.Validate(ctx, next, active, &st, forecast, applying)
 		return verdict{findings, effects, config, active}, nil
 	})
 	if err != nil {

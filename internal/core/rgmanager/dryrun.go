@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -42,13 +43,15 @@ func (m *Manager) TryInTurn(predictFailure func(Action) string) func(Request) (c
 			t.Target = t.m.migrationTarget(s)
 			t.request.Target = t.Target
 		}
+		alone := len(t.todo) == 0
 		t.step(t.request)
 		t.run()
-		if t.reply == nil {
-			return cluster.TryAgain, 0, t.DryRun
+		reply := cmp.Or(t.reply, &Reply{Result: cluster.TryAgain})
+		t.Problem, t.reply = reply.Problem, nil
+		if alone && len(t.todo) > 0 { // the request also causes what follows its reply, such as the start of a dependent service
+			t.run()
 		}
-		t.Problem = t.reply.Problem
-		return t.reply.Result, t.reply.Owner, t.DryRun
+		return reply.Result, reply.Owner, t.DryRun
 	}
 }
 
@@ -65,6 +68,8 @@ type dryRun struct {
 	entries []cluster.Entry // the simulated history
 	// stopWarnings holds, by service, what its stop would cost.
 	stopWarnings map[string]string
+	strays       map[string]stray // what the nodes would find beyond the started services
+	stopped      []string         // the services that were stopped
 }
 
 // failure returns why an operation is predicted to fail, or "" if it would succeed.
@@ -184,7 +189,7 @@ func (t *dryRun) take(actions []Action) {
 			if t.facts != nil {
 				t.todo = append(t.todo, a)
 			}
-		case Find, Probe:
+		case Find, Probe, Stage, Activate, Unfence:
 			t.todo = append(t.todo, a)
 		}
 	}
@@ -237,8 +242,17 @@ func (t *dryRun) end(a Action) {
 		failure := t.failure(a)
 		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Unstarted: failure != ""})
 	case Stop:
+		t.stopped = append(t.stopped, a.Service)
+		delete(t.strays, a.Service)
 		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case Stage:
+		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case Activate:
+		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case Unfence:
+		t.step(Unfenced{Op: a.Op, Node: a.On, At: now})
 	case Migrate:
+		delete(t.strays, a.Service)
 		failure := t.failure(a)
 		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Running: failure != "", Unstarted: failure != ""})
 	case Convalesce:
@@ -250,7 +264,7 @@ func (t *dryRun) end(a Action) {
 	case Probe:
 		ev := Probed{Op: a.Op, Node: a.On, At: now}
 		for _, name := range t.m.Names() {
-			if s := t.m.Services[name]; s.Owner == a.On && s.State == cluster.Started {
+			if t.runs(name, a.On) {
 				ev.Running = append(ev.Running, name)
 			}
 		}
@@ -258,9 +272,7 @@ func (t *dryRun) end(a Action) {
 	case Find:
 		ev := Found{Node: a.On, At: now}
 		for _, q := range a.Services {
-			s := t.m.Services[q.Service]
-			ev.Services = append(ev.Services, FindResult{Op: q.Op, Running: s != nil && s.Owner == a.On && s.State == cluster.Started,
-				DeviceUses: t.m.reportedUses(q.Service, a.On)})
+			ev.Services = append(ev.Services, FindResult{Op: q.Op, Running: t.runs(q.Service, a.On), DeviceUses: t.m.reportedUses(q.Service, a.On)})
 		}
 		t.step(ev)
 	}

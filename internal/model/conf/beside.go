@@ -3,7 +3,6 @@ package conf
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -11,10 +10,9 @@ import (
 )
 
 // Beside checks d as an update of the active configuration (`running`). It returns the errors that block the
-// update. For each service change, it also returns a Fault that describes the effect: a warning if the
-// service is removed or restarted, otherwise advice. `changes` lists the differences between the two
-// configurations. st is the cluster status; if st is nil, service changes are omitted.
-func (d *Document) Beside(running *Document, changes []Change, st *cluster.Status) Faults {
+// update, and a Fault for each consequence for a service: a warning if the service is removed, stopped or
+// started, otherwise advice.
+func (d *Document) Beside(running *Document, consequences []Consequence) Faults {
 	var faults Faults
 	report := func(severity Severity, element, key, value, format string, args ...any) {
 		faults = append(faults, d.FaultAt(severity, element, key, value, fmt.Sprintf(format, args...)))
@@ -28,147 +26,134 @@ func (d *Document) Beside(running *Document, changes []Change, st *cluster.Statu
 		report(Error, "cluster", "config_version", strconv.Itoa(config.Version), "config_version %d must be greater than the active version, %d", config.Version, now.Version)
 	}
 	faults = append(faults, d.NeedsFullStop(now)...)
-	if st == nil {
-		return faults
+	if now.AdminGroup != "" && config.AdminGroup != now.AdminGroup {
+		report(Warning, "cman", "admin_group", config.AdminGroup,
+			"the members of group %q lose the right to administer the cluster, also in luci, and cannot undo this update; that leaves root%s", now.AdminGroup, suffix(" and group ", config.AdminGroup))
 	}
-	consequence := Consequences(config, *st)
-	for _, change := range slices.Concat(changes, Starts(config, *st)) {
-		if change.Service == "" {
-			continue
-		}
+	for _, c := range consequences {
 		severity := Advice
-		if change.Effect == Removed || change.Effect == Whole || change.Effect == Resumed {
+		if c.Harm || c.Effect == Removed || c.Effect == Whole {
 			severity = Warning
 		}
-		element, name, _ := strings.Cut(change.Service, ":")
-		report(severity, element, "name", name, "%s (%s)", change, consequence(change))
+		if element, name, ok := strings.Cut(c.Service, ":"); ok {
+			report(severity, element, "name", name, "%s", c)
+		}
 	}
 	return faults
 }
 
-// Starts lists the stopped services that an update to `after` starts, whatever it changes.
-func Starts(after *Config, st cluster.Status) (starts []Change) {
-	if st.Manager.Locked || st.Manager.Maintenance != "" || after.Disabled {
-		return nil
-	}
-	configured := after.ServicesByName()
-	for _, s := range st.Services {
-		tried := s.Retrying || s.AwaitsCapacity // the cluster starts it as soon as it can, also without an update
-		if s.State == cluster.Stopped && s.Flags&cluster.Frozen == 0 && !tried && configured[s.Name] != nil {
-			starts = append(starts, Change{Subject: s.Name, Text: "is stopped", Service: s.Name, Effect: Resumed})
-		}
-	}
-	return starts
+// Consequence is a change, and what it does to its service.
+type Consequence struct {
+	Change
+	Does string // empty if the change concerns no service
+	Harm bool   // a service is stopped, restarted, moved or misplaced, or a stopped one is started
 }
 
-// Describe returns a line for each change of an update, with its consequence, and for each service that it starts.
-func Describe(changes []Change, after *Config, st cluster.Status) (lines []string) {
-	consequence := Consequences(after, st)
-	for _, c := range slices.Concat(changes, Starts(after, st)) {
-		if text := consequence(c); text != "" {
-			lines = append(lines, fmt.Sprintf("%s (%s)", c, text))
-		} else {
-			lines = append(lines, c.String())
-		}
+// String returns a text such as `vm:web removed (WILL BE STOPPED on node1)`.
+func (c Consequence) String() string {
+	if c.Does == "" {
+		return c.Change.String()
 	}
-	return lines
+	return fmt.Sprintf("%s (%s)", c.Change, c.Does)
 }
 
-// Consequences returns a function that describes the effect of a change on its service, given the service's
-// state in st. The description is empty if the change concerns no service. `after` is the configuration that
-// includes the changes.
-func Consequences(after *Config, st cluster.Status) func(Change) string {
-	configured, states := after.ServicesByName(), make(map[string]cluster.Service, len(st.Services))
-	for _, s := range st.Services {
-		states[s.Name] = s
+// Consequences words cmand's forecast of an update for each of its changes, and then what else it does to
+// services. It promises nothing about a service that the forecast lacks.
+func Consequences(changes []Change, forecast []cluster.Impact) (all []Consequence) {
+	impacts, told := map[string]cluster.Impact{}, map[string]bool{}
+	for _, i := range forecast {
+		impacts[i.Service] = i
 	}
-	return func(c Change) string { return c.consequence(configured[c.Service], states[c.Service], st) }
-}
-
-// Interrupts reports whether the change stops or restarts its service, whose status is `now`.
-func (c Change) Interrupts(now cluster.Service) bool {
-	managed := now.Owner != 0 && runs(now.State) && now.Flags&cluster.Frozen == 0
-	return managed && (c.Effect == Removed || c.Effect == Whole)
-}
-
-func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) string {
-	owner := ""
-	for _, m := range st.Members {
-		if now.Owner != 0 && m.ID == now.Owner && runs(now.State) {
-			owner = cmp.Or(m.Name, m.ID.String())
+	for _, c := range changes {
+		one := Consequence{Change: c}
+		if i, known := impacts[c.Service]; known {
+			one = c.with(i)
+		} else if c.Service != "" {
+			one.Does, one.Harm = "cmand gave no forecast, so the effect on the service is unknown", true
+		}
+		all, told[c.Service] = append(all, one), told[c.Service] || one.Harm || c.Effect == Added
+	}
+	for _, i := range forecast {
+		c := Change{Subject: i.Service, Text: "is running", Service: i.Service, Effect: Indirect}
+		if i.From == "" {
+			c.Text = "is stopped"
+		}
+		if one := c.with(i); one.Harm && !told[i.Service] {
+			all = append(all, one)
 		}
 	}
-	goesOn := ""
-	if owner != "" {
-		goesOn = "; keeps running on " + owner
+	return all
+}
+
+// with words the impact of an update on the service of a change. It names no node for a start, because that depends
+// on the order in which other operations end.
+func (c Change) with(i cluster.Impact) Consequence {
+	name, isVM := strings.CutPrefix(c.Service, "vm:")
+	harm := func(text string) Consequence { return Consequence{c, text + suffix(": ", i.Problem), true} }
+	stop := "WILL BE STOPPED on " + cmp.Or(i.From, i.MayRun)
+	removes := c.Effect == Removed && i.From != "" && !i.Frozen // also if the stop must wait for its node
+	switch {
+	case c.Effect == Added:
+		return Consequence{c, added(i, isVM), i.Stops}
+	case removes && isVM:
+		return harm(stop + "; to keep it running, use ccs --releasevm " + name)
+	case removes || i.Stops && i.To == "":
+		return harm(stop)
+	case i.Stops:
+		return harm(stop + ", and started again")
+	case c.Effect == Indirect && i.From == "" && i.To != "":
+		return harm("WILL BE STARTED; to keep it off, disable it")
+	case i.From == "":
+		return Consequence{c, cmp.Or(suffix("may still be running on ", i.MayRun), "not running"), false}
+	case i.To != i.From:
+		return harm("WILL BE MIGRATED from " + i.From + " to " + i.To)
+	case c.Effect == Whole && !i.Frozen:
+		return harm("WILL BE RESTARTED on " + i.From)
+	case i.Problem != "":
+		return harm("keeps running on " + i.From + ", WHERE IT MAY NOT START AGAIN")
 	}
-	switch c.Effect {
-	case Added:
-		switch {
-		case s == nil:
-		case s.VM == nil && s.Autostart:
-			return "its resources are stopped on every node first; then it is started"
-		case s.VM == nil:
-			return "its resources are stopped on every node first; it is not started because autostart is 0"
-		case slices.Contains(st.RunningUnmanaged(), s.Name):
-			return "already runs, and is adopted without a restart"
-		case !s.Autostart:
-			return "not started because autostart is 0; left running if it already runs"
-		case st.KeptRecords[c.Service] != 0:
-			return "not started until the node that had it last has checked it; left running if it already runs"
-		}
+	return Consequence{c, c.spares(i), false}
+}
+
+// spares words a change that leaves its service running on the same node.
+func (c Change) spares(i cluster.Impact) string {
+	switch {
+	case c.Effect == Removed:
+		return "left running on " + i.From + " and no longer managed, because it is frozen"
+	case c.Effect == NextStart:
+		return "applies at the next start; keeps running on " + i.From
+	case c.Effect == NextMigration:
+		return "applies at the next migration; keeps running on " + i.From
+	case c.Effect != Immediate && i.Frozen:
+		return "applies when unfrozen; keeps running on " + i.From
+	case c.Effect == Parts:
+		return "applies immediately; the other resources keep running on " + i.From
+	}
+	return "applies immediately; keeps running on " + i.From
+}
+
+// added words the impact on a new service.
+func added(i cluster.Impact, isVM bool) string {
+	notStarted := "not started" + cmp.Or(suffix(": ", i.Problem), " because autostart is 0")
+	switch {
+	case !isVM && i.To != "":
+		return "its resources are stopped on every node first; then it is started"
+	case !isVM:
+		return "its resources are stopped on every node first; it is " + notStarted
+	case i.Stops:
+		return "already runs, and WILL BE STOPPED on " + i.From + suffix(": ", i.Problem)
+	case i.From != "":
+		return "already runs, and is adopted without a restart" + suffix("; it may not start there again: ", i.Problem)
+	case i.To != "":
 		return "will be started, or left running if it already runs"
-	case Removed:
-		switch {
-		case owner == "":
-			return withoutOwner(now, st)
-		case now.Flags&cluster.Frozen != 0:
-			return "left running on " + owner + " and no longer managed, because it is frozen"
-		}
-		if name, isVM := strings.CutPrefix(c.Service, "vm:"); isVM {
-			return "WILL BE STOPPED on " + owner + "; to keep it running, use ccs --releasevm " + name
-		}
-		return "WILL BE STOPPED on " + owner
-	case Resumed:
-		if s != nil && s.Depend != "" {
-			return "WILL BE STARTED if " + s.Depend + " runs; to keep it off, disable it"
-		}
-		return "WILL BE STARTED; to keep it off, disable it"
-	case Immediate:
-		return "applies immediately" + goesOn
-	case NextStart:
-		return "applies at the next start" + goesOn
-	case NextMigration:
-		return "applies at the next migration" + goesOn
-	case Parts, Whole:
-		switch {
-		case owner == "":
-			return withoutOwner(now, st)
-		case now.Flags&cluster.Frozen != 0:
-			return "applies when unfrozen; keeps running on " + owner
-		case c.Effect == Whole:
-			return "WILL BE RESTARTED on " + owner
-		}
-		return "applies immediately; the other resources keep running on " + owner
 	}
-	return ""
+	return notStarted + "; left running if it already runs"
 }
 
-// runs reports whether a service in state s may be running on its owner.
-func runs(s cluster.State) bool {
-	switch s {
-	case cluster.Stopped, cluster.Disabled, cluster.Uninitialized, cluster.Recovering:
-		return false
+// suffix returns a text with its introduction, or "" if the text is empty.
+func suffix(introduction, text string) string {
+	if text == "" {
+		return ""
 	}
-	return true
-}
-
-// withoutOwner returns "not running" for a service that no member owns, or a warning that the service may
-// still be running if its state leaves that open.
-func withoutOwner(s cluster.Service, st cluster.Status) string {
-	switch s.State {
-	case cluster.Recoverable, cluster.Failed, cluster.Uninitialized:
-		return "may still be running on " + st.NodeName(s.LastOwner, "a node that has not reported")
-	}
-	return "not running"
+	return introduction + text
 }

@@ -1,43 +1,55 @@
 package conf
 
 import (
-	"slices"
+	"fmt"
 	"strings"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
 )
 
-func TestServiceOfAnUnfencedNodeMayStillBeRunning(t *testing.T) {
-	st := cluster.Status{Members: []cluster.Member{{Name: "node2", ID: 2}}, Services: []cluster.Service{{Name: "vm:a", State: cluster.Recoverable, LastOwner: 2}}}
-	if got := Consequences(&Config{}, st)(Change{Service: "vm:a", Effect: Removed}); got != "may still be running on node2" {
-		t.Errorf("the preview says %q", got)
+func TestConsequences(t *testing.T) {
+	type impact = cluster.Impact
+	for _, c := range []struct {
+		effect Effect
+		impact impact
+		want   string
+		harm   bool
+	}{
+		{Removed, impact{MayRun: "n2"}, "may still be running on n2", false},
+		{Removed, impact{From: "n1", Stops: true}, "WILL BE STOPPED on n1; to keep it running, use ccs --releasevm a", true},
+		{Removed, impact{From: "n1", To: "n1"}, "WILL BE STOPPED on n1; to keep it running, use ccs --releasevm a", true},
+		{Removed, impact{From: "n1", To: "n1", Frozen: true}, "left running on n1 and no longer managed, because it is frozen", false},
+		{Immediate, impact{From: "n1", Stops: true, Problem: "why"}, "WILL BE STOPPED on n1: why", true},
+		{NextStart, impact{From: "n1", To: "n2", Stops: true}, "WILL BE STOPPED on n1, and started again", true},
+		{NextStart, impact{From: "n1", To: "n1"}, "applies at the next start; keeps running on n1", false},
+		{Immediate, impact{From: "n1", To: "n2"}, "WILL BE MIGRATED from n1 to n2", true},
+		{Immediate, impact{From: "n1", To: "n1", Problem: "why"}, "keeps running on n1, WHERE IT MAY NOT START AGAIN: why", true},
+		{Whole, impact{From: "n1", To: "n1"}, "WILL BE RESTARTED on n1", true},
+		{Whole, impact{From: "n1", To: "n1", Frozen: true}, "applies when unfrozen; keeps running on n1", false},
+		{Added, impact{From: "n1", To: "n1"}, "already runs, and is adopted without a restart", false},
+		{Added, impact{From: "n1", Stops: true, Problem: "why"}, "already runs, and WILL BE STOPPED on n1: why", true},
+		{Added, impact{Problem: "why"}, "not started: why; left running if it already runs", false},
+	} {
+		c.impact.Service = "vm:a"
+		if got := Consequences([]Change{{Service: "vm:a", Effect: c.effect}}, []impact{c.impact}); len(got) != 1 || got[0].Does != c.want || got[0].Harm != c.harm {
+			t.Errorf("effect %d with %+v = %q; want %q, harm %v", c.effect, c.impact, got, c.want, c.harm)
+		}
 	}
 }
 
-func TestUpdateNamesEveryStart(t *testing.T) {
-	after := &Config{Services: []Service{{Type: "vm", Name: "off", VM: &VM{}}, {Type: "vm", Name: "frozen", VM: &VM{}}, {Type: "vm", Name: "disabled", VM: &VM{}}}}
-	st := cluster.Status{Services: []cluster.Service{{Name: "vm:off", State: cluster.Stopped}, {Name: "vm:removed", State: cluster.Stopped},
-		{Name: "vm:frozen", State: cluster.Stopped, Flags: cluster.Frozen}, {Name: "vm:disabled", State: cluster.Disabled}}}
-	got := Describe([]Change{{Subject: "node n3", Text: "added"}}, after, st)
-	if want := []string{"node n3 added", "vm:off is stopped (WILL BE STARTED; to keep it off, disable it)"}; !slices.Equal(got, want) {
-		t.Errorf("Describe = %q; want %q", got, want)
-	}
-	if st.Manager.Locked = true; len(Starts(after, st)) > 0 {
-		t.Errorf("a locked cluster starts %v", Starts(after, st))
+func TestUpdateNamesTheOtherServices(t *testing.T) {
+	got := Consequences([]Change{{Subject: "node n3", Text: "added"}}, []cluster.Impact{{Service: "vm:off", To: "n1"}, {Service: "vm:disabled"},
+		{Service: "vm:stays", From: "n1", To: "n1"}, {Service: "vm:goes", From: "n1", Stops: true}})
+	if want := "[node n3 added vm:off is stopped (WILL BE STARTED; to keep it off, disable it) vm:goes is running (WILL BE STOPPED on n1)]"; fmt.Sprint(got) != want {
+		t.Errorf("Consequences = %v; want %s", got, want)
 	}
 }
 
-func TestInterruptsAgreesWithThePreview(t *testing.T) {
-	for _, now := range []cluster.Service{{State: cluster.Started, Owner: 1}, {State: cluster.Started, Owner: 1, Flags: cluster.Frozen}, {State: cluster.Disabled}, {State: cluster.Recoverable, LastOwner: 1}} {
-		now.Name = "vm:a"
-		st := cluster.Status{Members: []cluster.Member{{Name: "node1", ID: 1}}, Services: []cluster.Service{now}}
-		for _, effect := range []Effect{Added, Removed, Resumed, Immediate, NextStart, NextMigration, Parts, Whole} {
-			c := Change{Service: now.Name, Effect: effect}
-			text := Consequences(&Config{}, st)(c)
-			if want := strings.Contains(text, "STOPPED") || strings.Contains(text, "RESTARTED"); c.Interrupts(now) != want {
-				t.Errorf("Interrupts = %v for %q", !want, text)
-			}
+func TestNoPromiseWithoutAForecast(t *testing.T) {
+	for effect := Added; effect < Indirect; effect++ {
+		if got := Consequences([]Change{{Service: "vm:a", Effect: effect}}, nil)[0]; !strings.HasSuffix(got.Does, "is unknown") || !got.Harm {
+			t.Errorf("effect %d = %+v", effect, got)
 		}
 	}
 }

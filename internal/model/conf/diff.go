@@ -18,28 +18,27 @@ type Change struct {
 
 // String returns a text such as `node node4 added` or `vm:web: domain first -> second`.
 func (c Change) String() string {
-	if c.Text == "added" || c.Text == "removed" || c.Effect == Resumed {
+	if c.Text == "added" || c.Text == "removed" || c.Effect == Indirect {
 		return c.Subject + " " + c.Text
 	}
 	return c.Subject + ": " + c.Text
 }
 
-// Effect classifies the effect of a change on a service.
+// Effect says how a change reaches a service. Only a forecast tells whether the service then runs; see Consequences.
 type Effect int
 
 const (
 	Added         Effect = iota + 1 // the service is new
-	Removed                         // the service is stopped, unless it is frozen
-	Immediate                       // a change that applies at once; the service keeps running
-	NextStart                       // the service keeps running; the change applies at its next start
-	NextMigration                   // the service keeps running; the change applies at its next migration
+	Removed                         // the service is no longer listed
+	Immediate                       // the change applies at once
+	NextStart                       // the change applies at the next start
+	NextMigration                   // the change applies at the next migration
 	Parts                           // some resources of the service are restarted
 	Whole                           // the whole service is restarted
-	Resumed                         // the service is stopped, and every update starts it
+	Indirect                        // the update affects the service, but does not change it
 )
 
-// effects maps service properties to the effect of changing them. Properties that are not listed, such as
-// domain or recovery, have the effect Immediate.
+// effects lists the service properties that only the hosts read. The resource manager reads all others at once.
 var effects = map[string]Effect{
 	"xmlfile": NextStart, "path": NextStart, "snapshot": NextStart, "use_virsh": NextStart, "hypervisor": NextStart, "hypervisor_uri": NextStart,
 	"resources": Parts,

@@ -39,7 +39,8 @@ func (q *request) configuration() error {
 		Rest     []branch
 		Past     []pushed
 	}{}
-	if page.Draft, err = p.review(d, q.site.agents.resources(q.Context())); err != nil {
+	page.Draft, err = d.review(q.site.agents.resources(q.Context()))
+	if err != nil {
 		return err
 	}
 	secrets := redactorOf(d.before, d.text)
@@ -186,7 +187,7 @@ func (q *request) back() error {
 	}
 	if d.changed() && q.PostFormValue("discard") != d.id() {
 		p, _ := q.site.feed.now(q.Context())
-		r, err := p.review(d, q.site.agents.resources(q.Context()))
+		r, err := d.review(q.site.agents.resources(q.Context()))
 		if err != nil {
 			return err
 		}

@@ -273,6 +273,7 @@ func TestReviewAndReleaseNameEveryStart(t *testing.T) {
 	st := sample()
 	st.Services = []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 1}, {Name: "vm:db", State: cluster.Stopped}}
 	l.setStatus(t, st)
+	l.pushed(t, version8(` autostart="0"`, ""))
 	b := l.as(t, "configure")
 	_, page := b.post("/protect", "token", b.token(), "guest", name("guest"))
 	if !strings.Contains(page, `<td>vm:db is stopped</td><td class="bad">WILL BE STARTED`) {

@@ -113,21 +113,14 @@ func (q *request) keep(d draft) {
 // review is the summary of a draft that is shown before it is pushed.
 type review struct {
 	Base, Next int
-	Changes    []consequence
-	Starts     []consequence // stopped services that any push starts
-	Errors     conf.Faults   // faults that block the push
+	Changes    []conf.Change
+	Effects    []conf.Consequence // of the changes and of the push itself; only request.reviewed fills it
+	Errors     conf.Faults        // faults that block the push
 	Warnings   conf.Faults
 	Failures   []string // the tests that an earlier push of this draft has failed
 	Notices    []string
 	Seen       string // identifies the reviewed draft, so that request.push can detect a later change
 	text       []byte // the text to push, with its new version number
-}
-
-// consequence is a configuration change and its effect on a service.
-type consequence struct {
-	conf.Change
-	Does string
-	Harm bool // the change stops or restarts a service, or starts one that was stopped
 }
 
 // Changed reports whether there is something to push.
@@ -138,7 +131,7 @@ func (r review) Pushable() bool { return len(r.Errors) == 0 && r.Changed() }
 
 // review lists a draft's changes and the errors that are cheap to find, for the draft summary on the
 // configuration pages. The method request.reviewed adds the full validation.
-func (p picture) review(d draft, types resource.Agents) (review, error) {
+func (d draft) review(types resource.Agents) (review, error) {
 	r := review{Base: d.base, Next: d.base + 1, Notices: d.notices, Seen: d.id()}
 	if !d.changed() {
 		return r, nil
@@ -163,48 +156,35 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 	}
 	r.text = next.Bytes()
 	config, faults := next.Config()
-	effect := conf.Consequences(config, p.Status)
 	active, old := before.Config()
 	for _, c := range resource.Diff(types, before, next) {
 		c.Text = active.Secrets.Redact(config.Secrets.Redact(c.Text))
-		r.Changes = append(r.Changes, consequence{c, effect(c), c.Interrupts(p.Status.Service(c.Service))})
+		r.Changes = append(r.Changes, c)
 	}
 	if len(r.Changes) == 0 {
 		text := "formatting changed only"
 		if len(faults) != len(old) {
 			text = "only entries that the cluster ignores have changed"
 		}
-		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: text}}}
+		r.Changes = []conf.Change{{Subject: "text", Text: text}}
 	}
-	r.Starts = p.starts(config)
-	r.Errors = append(faults.Since(old), next.Beside(before, nil, nil)...).Blocking()
+	r.Errors = append(faults.Since(old), next.Beside(before, nil)...).Blocking()
 	for i, f := range r.Errors {
 		r.Errors[i].Message = active.Secrets.Redact(config.Secrets.Redact(f.Message))
 	}
 	return r, nil
 }
 
-// starts lists the stopped services that an update to a configuration starts.
-func (p picture) starts(after *conf.Config) (all []consequence) {
-	effect := conf.Consequences(after, p.Status)
-	for _, c := range conf.Starts(after, p.Status) {
-		all = append(all, consequence{c, effect(c), true})
-	}
-	return all
-}
-
-// Effects returns the changes, followed by the starts that the push causes.
-func (r review) Effects() []consequence { return slices.Concat(r.Changes, r.Starts) }
-
 // reviewed returns the draft and its fully validated review.
 func (q *request) reviewed() (d draft, r review, err error) {
-	p, _ := q.site.feed.now(q.Context())
 	if d, err = q.draft(); err == nil {
-		r, err = p.review(d, q.site.agents.resources(q.Context()))
+		r, err = d.review(q.site.agents.resources(q.Context()))
 	}
 	if err != nil || r.text == nil {
 		return d, r, err
 	}
+	forecast, _ := q.session.cmand.Forecast(q.Context(), r.text, "") // the effects say if there is none
+	r.Effects = conf.Consequences(r.Changes, forecast)
 	faults := confcheck.Remote.Ask(q.Context(), q.session.cmand, "cluster.conf", r.text, false)
 	r.Errors = faults.Blocking()
 	for _, f := range faults {

@@ -229,7 +229,8 @@ func (q *request) showElement(why error) error {
 		}
 	}
 	p, _ := q.site.feed.now(q.Context())
-	if f.Draft, err = p.review(d, q.site.agents.resources(q.Context())); err != nil {
+	f.Draft, err = d.review(q.site.agents.resources(q.Context()))
+	if err != nil {
 		return err
 	}
 	if f.New == "vm" {

@@ -90,3 +90,11 @@ func TestRefusedValueAndLineNumbersInABrowser(t *testing.T) {
 		t.Error("the line numbers do not match the text")
 	}
 }
+
+func TestWrongRootLeavesAWayOut(t *testing.T) {
+	b := start(t).as(t, "configure")
+	b.submit(b.form(editorPath, editorPath), "text", `<clustre name="alpha" config_version="7"/>`)
+	if got := b.sees("/configuration"); !strings.Contains(got, "Discard draft") && !strings.Contains(got, "VM web") {
+		t.Errorf("the draft is kept, and cannot be discarded: %s", got)
+	}
+}

@@ -3,12 +3,12 @@ package luci
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strings"
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // IsVM reports whether the row shows a <vm>, as opposed to a <service>.
@@ -41,14 +41,12 @@ func (q *request) confirmRelease() error {
 	if err != nil {
 		return err
 	}
-	config, err := backup.Load(active.Text)
-	if err != nil {
-		return err
-	}
+	next, _ := backup.WithoutVM(active.Text, strings.TrimPrefix(r.Name, "vm:")) // the release reports that error
+	forecast, _ := q.session.cmand.Forecast(q.Context(), next, r.Name)          // without one, nothing is promised
 	return q.show("release", "Release "+r.Name, false, p, struct {
 		row
-		Starts []consequence
-	}{r, slices.DeleteFunc(p.starts(config), func(c consequence) bool { return c.Service == r.Name })})
+		Others []conf.Consequence
+	}{r, conf.Consequences(nil, forecast)})
 }
 
 // release removes a VM from the cluster without stopping it, like ccs --releasevm.

@@ -23,6 +23,7 @@ import (
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/wiretest"
 	"fangnetz/internal/web/login"
 )
 
@@ -345,4 +346,10 @@ func (f *fake) ConfigHistory(context.Context) ([]wire.ConfigEntry, error) {
 
 func (f *fake) WhatIf(context.Context, []string) (cluster.Forecast, error) {
 	return cluster.Forecast{Quorate: true, Fates: []cluster.Fate{{Service: name("vm:web"), State: cluster.Stopped, Problem: name("no disk")}}}, nil
+}
+
+func (f *fake) Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error) {
+	active, _ := f.Config(ctx, 0)
+	st, _ := f.Status(ctx)
+	return wiretest.Forecast(string(active.Text), st.Services, text, released)
 }

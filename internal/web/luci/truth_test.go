@@ -196,9 +196,16 @@ func TestTimesCarryTheirZone(t *testing.T) {
 	st, soon := sample(), time.Now().Unix()+60
 	st.Fencing = []cluster.Fencing{{Node: 2, Since: soon - 90, Wait: &cluster.FencingWait{Until: soon, FencedAt: soon, KeptUntil: soon}}}
 	l.setStatus(t, st)
-	b := l.as(t, "look")
+	sees := l.as(t, "look").sees
+	if prereq.InLongTier() {
+		p := l.tab(t, chromium(t), "look", true)
+		sees = func(path string) string {
+			p.open(path)
+			return strings.Join(strings.Fields(eval[string](p, "document.body.innerText")), " ")
+		}
+	}
 	for _, path := range []string{"/", "/fencing", "/history"} {
-		for _, m := range regexp.MustCompile(`.{20}\d\d:\d\d:\d\d(.{6})`).FindAllStringSubmatch(b.sees(path), -1) {
+		for _, m := range regexp.MustCompile(`.{20}\d\d:\d\d:\d\d(.{6})`).FindAllStringSubmatch(sees(path), -1) {
 			if !regexp.MustCompile(`^ [A-Z+-][A-Z\d]{2}`).MatchString(m[1]) {
 				t.Errorf("%s shows %q", path, m[0])
 			}

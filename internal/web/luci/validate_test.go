@@ -21,8 +21,8 @@ func (f *fake) Objections(context.Context, []byte) ([]string, error) { return ni
 func TestReviewShowsTheFindingsOfAnUpdate(t *testing.T) {
 	c := daemontest.New(t, 2)
 	c.Adjust = func(_ cluster.NodeID, o *daemon.Options) {
-		o.Validate = func(ctx context.Context, next, active *conf.Document, st *cluster.Status, _ bool) (findings, effects conf.Faults) {
-			findings, effects = confcheck.Remote.Check(ctx, confcheck.Proposal{Next: next, Active: active, Status: st})
+		o.Validate = func(ctx context.Context, next, active *conf.Document, st *cluster.Status, forecast []cluster.Impact, _ bool) (findings, effects conf.Faults) {
+			findings, effects = confcheck.Remote.Check(ctx, confcheck.Proposal{Next: next, Active: active, Status: st, Forecast: forecast})
 			return append(findings, conf.Fault{File: next.File(), Severity: conf.Warning, Message: "a finding about the host"}), effects
 		}
 	}
