@@ -321,6 +321,18 @@ func (h *hardStops) recent() []hardstop.Stop {
 	return slices.DeleteFunc(slices.Clone(h.ledger.Stops), func(s hardstop.Stop) bool { return !s.IsRecent(at) })
 }
 
+// entries returns the hard stops of a service as history entries.
+func (h *hardStops) entries(service string) (entries []cluster.Entry) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range h.ledger.Stops {
+		if service != "" && s.Service == service && !s.Survived && s.NeedsMessage() {
+			entries = append(entries, s.Entry(h.config.NodeName))
+		}
+	}
+	return entries
+}
+
 // HardStops returns the recent hard stops of the whole cluster, as far as this member knows them.
 func (d *Daemon) HardStops(context.Context) ([]hardstop.Stop, error) {
 	d.hardStops.mu.Lock()

@@ -43,6 +43,23 @@ func wantStops(t *testing.T, c *daemontest.Cluster, want ...string) {
 		if !slices.Equal(got, want) {
 			t.Fatalf("node %d has the stops %q; want %q", id, got, want)
 		}
+		wantStopsInHistory(t, c, id)
+	}
+}
+
+// wantStopsInHistory checks that a node's history of vm:a tells each hard stop with its cause and its restart.
+func wantStopsInHistory(t *testing.T, c *daemontest.Cluster, id cluster.NodeID) {
+	t.Helper()
+	past, _ := c.Node(id).History(t.Context(), "vm:a")
+	told := slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != "hard-stop" })
+	stops := slices.DeleteFunc(stopsOfA(t, c, id), func(s hardstop.Stop) bool { return !s.NeedsMessage() })
+	causes := map[hardstop.Kind]string{hardstop.Fenced: "was fenced at", hardstop.HostDown: "went down",
+		hardstop.Died: "switched off hard", hardstop.Destroyed: "switched off hard"}
+	tells := func(e cluster.Entry, s hardstop.Stop) bool {
+		return e.From == s.Node && e.To == s.RestartedOn && strings.Contains(e.Reason, causes[s.Kind]) && strings.Contains(e.Reason, "Restarted on")
+	}
+	if !slices.EqualFunc(told, stops, tells) {
+		t.Fatalf("the history of node %d tells %+v; want %+v", id, told, stops)
 	}
 }
 

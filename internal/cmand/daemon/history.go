@@ -221,9 +221,18 @@ func (h *history) write(text []byte, rewrite bool) error {
 	return errors.Join(err, f.Close())
 }
 
-// History returns this node's history of a service, or the whole history if service is empty.
+// History returns this node's history of a service, or the whole history if service is empty. No node sees all of a
+// failover, so the history of a service also has the cluster's account of its hard stops.
 func (d *Daemon) History(_ context.Context, service string) ([]cluster.Entry, error) {
-	return d.history.of(service), nil
+	entries := d.history.of(service)
+	for _, stop := range d.hardStops.entries(service) {
+		at := slices.IndexFunc(entries, func(e cluster.Entry) bool { return e.Began >= stop.Began })
+		if at < 0 {
+			at = len(entries)
+		}
+		entries = slices.Insert(entries, at, stop)
+	}
+	return entries, nil
 }
 
 // Counters returns what this cmand has counted since it started.

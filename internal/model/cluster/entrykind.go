@@ -15,6 +15,7 @@ const (
 	EntryDoubled       EntryKind = "doubled"
 	EntryManualStart   EntryKind = "manual-start"
 	EntryDestroy       EntryKind = "destroy"
+	EntryHardStop      EntryKind = "hard-stop" // derived from the account of hard stops, and never stored
 	EntryDegraded      EntryKind = "degraded"
 	EntryMoveDisk      EntryKind = "move-disk"
 	EntryWait          EntryKind = "wait"
@@ -73,7 +74,7 @@ var EntryKinds = map[Effect][]EntryKind{
 	MovesLive: {Migrate.Entry(), Drain.Entry(), Undrain.Entry(), Rebalance.Entry(), EntryFailback, EntryBalance},
 	Remarks: {Lock.Entry(), Unlock.Entry(), MaintenanceOn.Entry(), MaintenanceOff.Entry(),
 		EntryWait, EntryReady, EntryPostpone, EntryHold, EntryAnnounce, EntryEject, EntryReplaceDisk, EntryGrowDisk, EntryLendDisk,
-		EntryGuardOverride, EntryRecord, EntryRestore, EntryConsoleOpen, EntryConsoleClose,
+		EntryHardStop, EntryGuardOverride, EntryRecord, EntryRestore, EntryConsoleOpen, EntryConsoleClose,
 		EntryFence, EntryUnfence, EntryEvict, EntryPowerOn,
 		EntryRebootRequest, EntryCancelReboot, EntryReboot, EntryRebootSkipped, EntryRebootCancelled,
 		EntryUpdate, EntryQuorum, EntryVote, EntryExpected, EntryRing},
