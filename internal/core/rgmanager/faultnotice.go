@@ -88,7 +88,7 @@ func (c *comingRemedies) announce(s *service) {
 // sparingCommand returns the command after which neither fault_timeout nor fault_fencing acts for a service.
 func (s *service) sparingCommand() string {
 	if s.State == cluster.Failed {
-		return "clusvcadm -d " + cluster.ShellWord(s.name)
+		return "clusvcadm --shutdown " + cluster.ShellWord(s.name)
 	}
-	return "clusvcadm -Z " + cluster.ShellWord(s.name)
+	return "clusvcadm --freeze " + cluster.ShellWord(s.name)
 }

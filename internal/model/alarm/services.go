@@ -107,7 +107,7 @@ func (l *lister) incident(s cluster.Service) {
 	case s.Retrying && a.Code == ServiceDown:
 		a.Action, a.Command = "Fix the cause. The start is repeated automatically.", ""
 	case s.FaultRestart != nil, s.FaultFencing != nil && a.Code == ServiceImpaired:
-		a.Action = "Repair the storage, the network or the guest before that. A frozen VM is neither resumed nor restarted, so run clusvcadm -U " +
+		a.Action = "Repair the storage, the network or the guest before that. A frozen VM is neither resumed nor restarted, so run clusvcadm --unfreeze " +
 			cluster.ShellWord(s.Name) + " after the repair."
 	case s.Agent == cluster.AgentSilent && a.Code == ServiceImpaired:
 		a.Action = "The cluster restarts a hung guest after fault_timeout, by default a minute. To act sooner, look at its console and reset it."

@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-var announcement = regexp.MustCompile(`fault_\w+ will (switch the guest off|reset).*? at (\d\d:\d\d:\d\d) .*?to prevent that, run (clusvcadm -Z vm:\w+)`)
+var announcement = regexp.MustCompile(`fault_\w+ will (switch the guest off|reset).*? at (\d\d:\d\d:\d\d) .*?to prevent that, run (clusvcadm --freeze vm:\w+)`)
 
 // awaitAnnouncement returns what clustat --check says about the remedy of a fault.
 func awaitAnnouncement(t *testing.T, h *Host, what string) (at time.Time, command string) {

@@ -181,7 +181,7 @@ func TestFailedRecovery(t *testing.T) {
 	p := newServicePair(t, "", local)
 	must(t, p.host1.WriteFile("/root/local", "#!/bin/sh\n[ $1 = status ] || echo $1 >>"+sharePath(p.share.name)+"/local\n", 0o755))
 	shell(t, p.host1, "clusvcadm -e local && clusvcadm -e vm:web")
-	const announced = "fault_fencing will reset host1[^ ]* at [0-9:]{8}.*run clusvcadm -d service:app"
+	const announced = "fault_fencing will reset host1[^ ]* at [0-9:]{8}.*run clusvcadm --shutdown service:app"
 	p.step(t, "the repeated stop ends a shell", func(t *testing.T) {
 		shell(t, p.host1, inDirectory+" && rm /run/app")
 		awaitMatch(t, p.host2, announced, "clustat", "--check")
