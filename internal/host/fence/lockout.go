@@ -39,6 +39,8 @@ type rejections struct {
 	why   string
 	last  time.Time
 	count int // without a pause of lockoutWindow
+	// repeated is set from the second rejection in a row. Some BMCs now and then reject a correct password once.
+	repeated bool
 }
 
 type periodicKey struct{}
@@ -63,7 +65,7 @@ func (l *Logins) Note(login Login) bool {
 	if l.rejected == nil {
 		l.rejected = map[string]rejections{}
 	}
-	l.rejected[login.Key] = rejections{login.Rejection, time.Now(), r.count + 1}
+	l.rejected[login.Key] = rejections{login.Rejection, time.Now(), r.count + 1, known}
 	return true
 }
 
@@ -76,8 +78,9 @@ func (l *Logins) attempt(ctx context.Context, key string, logIn func() error) er
 	if r.count >= maxRejections {
 		pause = lockoutWindow
 	}
+	periodic := ctx.Value(periodicKey{}) != nil
 	switch since := time.Since(r.last); {
-	case since < periodicPause && ctx.Value(periodicKey{}) != nil:
+	case periodic && (since < pause || r.repeated && since < periodicPause):
 		return rejection(r.why)
 	case since < pause:
 		return fmt.Errorf("%w, so the next attempt waits until %s", rejection(r.why), r.last.Add(pause).Format(time.TimeOnly))

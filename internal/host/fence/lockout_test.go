@@ -42,3 +42,34 @@ func TestChecksNeverLockAnAccount(t *testing.T) {
 		}
 	})
 }
+
+func TestOneSpuriousRejectionHidesABMCBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Logins
+		ctx := Periodic(t.Context())
+		for range 3 {
+			if err := l.attempt(ctx, "key", func() error { return rejection("HMAC is invalid") }); !errors.Is(err, ErrRejected) {
+				t.Fatal(err)
+			}
+			time.Sleep(commandPause)
+			if err := l.attempt(ctx, "key", func() error { return nil }); err != nil {
+				t.Fatalf("%v after one rejection: %v", commandPause, err)
+			}
+		}
+	})
+}
+
+func TestPeriodicChecksSendAWrongPasswordHourly(t *testing.T) {
+	for _, interval := range []time.Duration{time.Second, 10 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			var l Logins
+			sent := 0
+			for began := time.Now(); time.Since(began) < 10*time.Hour; time.Sleep(interval) {
+				_ = l.attempt(Periodic(t.Context()), "key", func() error { sent++; return rejection("wrong") })
+			}
+			if sent != 11 {
+				t.Errorf("queries every %v have sent it %d times in 10 hours; want 11", interval, sent)
+			}
+		})
+	}
+}
