@@ -16,7 +16,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// checkBMCs queries each BMC from up to two other nodes, and sets the cipher suite that it accepts.
+// checkBMCs queries each BMC from up to two other nodes, and sets the cipher suite and the privilege that it accepts.
 func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
 	nodes = withBMC(nodes)
 	p.recallCiphers(ctx, nodes)
@@ -30,7 +30,7 @@ func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
 			if a = queryBMC(ctx, p.hosts[from], *n); a.problem != "" {
 				return bmcAnswer{problem: fmt.Sprintf("its BMC %s, asked from %s, %s", n.BMC(), from, a.problem)}
 			}
-			n.Cipher = a.cipher
+			n.Cipher, n.Privilege = a.cipher, a.privilege
 		}
 		return a
 	}) {
@@ -80,11 +80,11 @@ func (p *preflight) checkOwners(hosts map[string]cluster.Identity) {
 // statusScript runs a fence agent, whose parameters come on standard input, and prints its exit status last.
 func statusScript(agent string) string { return adminPath + agent + " 2>&1; printf '\\n%s' $?" }
 
-// bmcAnswer is the cipher suite that a BMC accepts and its identity, or else a problem.
+// bmcAnswer is the cipher suite and the privilege that a BMC accepts, and its identity, or else a problem.
 type bmcAnswer struct {
-	cipher, problem string
-	identity        cluster.Identity
-	answered        bool
+	cipher, privilege, problem string
+	identity                   cluster.Identity
+	answered                   bool
 }
 
 // queryBMC tries the node's cipher suite first.
@@ -100,7 +100,11 @@ func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
 			input += a.Key + "=" + a.Value + "\n"
 		}
 		direct := ask(ctx, h, setup.Question{BMC: &n})
-		if direct.Rejected { // the password is sent only once
+		if direct.LowPrivilege && n.Privilege == "" { // this level suffices to switch the power
+			n.Privilege = "operator"
+			return queryBMC(ctx, h, n)
+		}
+		if direct.Rejected || direct.LowPrivilege { // more attempts could lock the account
 			return bmcAnswer{problem: "does not accept the login: " + direct.Diagnosis}
 		}
 		if direct.Unfit {
@@ -115,7 +119,7 @@ func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
 		case err != nil:
 			output = err.Error()
 		case out[last:] == "0":
-			return bmcAnswer{cipher: n.Cipher, identity: direct.BMC, answered: true}
+			return bmcAnswer{cipher: n.Cipher, privilege: n.Privilege, identity: direct.BMC, answered: true}
 		case out[last:] == "2":
 			return bmcAnswer{problem: "reports that the power is off; check that it belongs to this host"}
 		default:

@@ -47,6 +47,17 @@ func TestSetup(t *testing.T) {
 	r.wantSteps("start n1", "start n2", "start n3")
 }
 
+func TestSetupWithAnOperatorAccount(t *testing.T) {
+	r := newRack(t, nil)
+	const line = "--setup a n1=b1 n2=b2 n3=b3" + login
+	r.faults = []string{"user b1"}
+	r.want(1, line, "lacks the privilege level")
+	r.faults = []string{"operator b1"}
+	r.want(0, line, "Cluster a is running")
+	r.wantCluster(strings.Replace(recommended(3), `cipher="17"`, `cipher="17" privlvl="operator"`, 1), "n1", "n2", "n3")
+	r.want(0, line, "No change")
+}
+
 func TestSetupSendsARejectedPasswordOnce(t *testing.T) {
 	r := newRack(t, nil)
 	r.faults = []string{"locks b1"}

@@ -38,7 +38,7 @@ type rack struct {
 	attended bool // no script runs ccs
 	// before is called before each step that changes a host, and may fail it.
 	before func(step string) error
-	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port, join, softdog, release,
+	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, operator, user, name, port, join, softdog, release,
 	// nowatchdog, and alarm for a watchdog device that cmand refuses.
 	faults     []string
 	objections []string
@@ -200,6 +200,11 @@ func (r *rack) examine(name, question string) (string, error) {
 			r.t.Error("a rejected password is sent with another cipher suite")
 		}
 		a = setup.Answer{Diagnosis: "the BMC rejects the password", Rejected: true}
+	case q.BMC != nil && (r.has("user", q.BMC.Address) || r.has("operator", q.BMC.Address) && q.BMC.Privilege != "operator"):
+		if q.BMC.Cipher != setup.Ciphers[0] {
+			r.t.Error("a refused privilege is requested with another cipher suite")
+		}
+		a = setup.Answer{Diagnosis: "the user lacks the privilege level", LowPrivilege: true}
 	case q.BMC != nil:
 		a.BMC.GUID = r.guids[q.BMC.Address]
 	case q.Watchdog:
@@ -239,6 +244,8 @@ func (r *rack) bmc(input string) string {
 	switch {
 	case r.has("locks", given["ip"]):
 		r.t.Error("the agent sends a rejected password again")
+	case r.has("user", given["ip"]) || r.has("operator", given["ip"]) && given["privlvl"] != "operator":
+		r.t.Error("the agent requests a refused privilege again")
 	case given["action"] != "status":
 		r.t.Errorf("a BMC gets the action %q", given["action"])
 	case r.has("bmc", given["ip"]) || wrongCipher || given["password"] != bmcPassword:

@@ -76,15 +76,16 @@ type Answer struct {
 	Loaded  bool               `json:",omitempty"` // softdog has been loaded
 	Armed   bool               `json:",omitempty"` // cmand uses the watchdog device
 
-	Keys        Keys             `json:",omitzero"`
-	Mixed       []string         `json:",omitempty"` // describes the nodes that are in another network
-	Host        cluster.Identity `json:",omitzero"`
-	HostUUID    string           `json:",omitempty"` // libvirt's; empty if unknown
-	BMC         cluster.Identity `json:",omitzero"`
-	Diagnosis   string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
-	Rejected    bool             `json:",omitempty"` // the cause is the user or the password
-	WrongCipher bool             `json:",omitempty"`
-	Unfit       bool             `json:",omitempty"` // the login works, but Diagnosis rules the BMC out
+	Keys         Keys             `json:",omitzero"`
+	Mixed        []string         `json:",omitempty"` // describes the nodes that are in another network
+	Host         cluster.Identity `json:",omitzero"`
+	HostUUID     string           `json:",omitempty"` // libvirt's; empty if unknown
+	BMC          cluster.Identity `json:",omitzero"`
+	Diagnosis    string           `json:",omitempty"` // why the login to the BMC fails, unless the cipher suite is the cause
+	Rejected     bool             `json:",omitempty"` // the cause is the user or the password
+	WrongCipher  bool             `json:",omitempty"`
+	LowPrivilege bool             `json:",omitempty"`
+	Unfit        bool             `json:",omitempty"` // the login works, but Diagnosis rules the BMC out
 }
 
 const (
@@ -165,6 +166,8 @@ func AskBMC(ctx context.Context, f *fence.Fencer, n Node) (a Answer) {
 	case err == nil:
 	case errors.Is(err, fence.ErrCipher):
 		a.WrongCipher = true
+	case errors.Is(err, fence.ErrPrivilege):
+		a.Diagnosis, a.LowPrivilege = err.Error()+"; it needs Operator or Administrator", true
 	case errors.Is(err, fence.ErrCertificate):
 		a.Diagnosis = err.Error() + "; install its CA's certificate on all nodes, or add --ssl-insecure to accept any certificate"
 	case errors.Is(err, fence.ErrSeveralSystems):

@@ -28,6 +28,7 @@ type Node struct {
 	Address, Port  string // of the BMC; Port is empty for the default
 	User, Password string
 	Cipher         string // for IPMI
+	Privilege      string `json:",omitempty"` // for IPMI; empty for the agent's default, which is administrator
 	Redfish        bool   `json:",omitempty"`
 	Insecure       bool   `json:",omitempty"` // the certificate of a Redfish service is not verified
 }
@@ -98,7 +99,7 @@ func (n Node) Agent() string {
 
 // Device returns the attributes of the node's fence device, apart from its name and agent.
 func (n Node) Device() []conf.Attr {
-	address, protocol := n.Address, attrs("lanplus", "1", "cipher", n.Cipher)
+	address, protocol := n.Address, attrs("lanplus", "1", "cipher", n.Cipher, "privlvl", n.Privilege)
 	if n.Redfish {
 		protocol = attrs("ssl_secure", "1")
 		if n.Insecure {

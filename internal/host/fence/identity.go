@@ -152,13 +152,16 @@ func loginFailure(complaint string) error {
 	case has("algorithm"), has("no matching cipher"):
 		return ErrCipher
 	case has("privilege level"), has("unauthorized role"):
-		return errors.New("the user lacks the privilege level on the BMC")
+		return ErrPrivilege
 	}
 	return errors.New("the BMC opens no session; check its address, and that IPMI over LAN is on")
 }
 
 // ErrCipher means that a BMC needs another cipher suite.
 var ErrCipher = errors.New("the BMC rejects the cipher suite")
+
+// ErrPrivilege means that the user's privilege level is below the requested one, which is Administrator by default.
+var ErrPrivilege = errors.New("the user lacks the privilege level on the BMC")
 
 // parseGUID returns the 16 bytes in a text in hexadecimal, or "" if there are none or they are a vendor's placeholder.
 func parseGUID(text string) string {
