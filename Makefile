@@ -215,6 +215,7 @@ install: build ## install on this host or under DESTDIR
 	install -D -m 644 -t $(DESTDIR)$(ZSH) contrib/completion/_*
 	for l in $(LINKS); do ln -sf $${l#*:} $(DESTDIR)/usr/sbin/$${l%:*}; ln -sf $${l#*:} $(BASH)/$${l%:*}; done
 	install -d $(DESTDIR)/usr/bin && ln -sf ../sbin/ccs $(DESTDIR)/usr/bin/ccs_sync # its path in RHCS
+	[ $(DESTDIR)/usr/bin -ef $(DESTDIR)/usr/sbin ] || ln -sf ../sbin/clustat ../sbin/clusvcadm $(DESTDIR)/usr/bin # Debian's users lack sbin in their PATH
 	install -D -m 644 -t $(SYSTEMD) contrib/systemd/*.service contrib/systemd/*.socket
 	install -D -m 644 -t $(SYSTEMD)/cmand.service.d contrib/systemd/cmand.service.d/*
 	install -D -m 644 -t $(SYSTEMD)/session-.scope.d contrib/systemd/session-.scope.d/*

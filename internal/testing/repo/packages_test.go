@@ -92,6 +92,7 @@ func TestDebianPackage(t *testing.T) {
 			`(?m)^stop corosync.service$(.|\n)*^--quiet mask corosync.service`, `start|enable cman`},
 		{"fence-agents' command steps aside", `fence_ack_manual | head -2; dpkg-divert --list fangnetz; ls /usr/sbin/fence_ack_manual.fence-agents`,
 			`nodename(.|\n)*man8(.|\n)*fence-agents`, ``, ``},
+		{"a user's PATH has the daily commands", `PATH=/usr/bin:/bin; clustat --help && clusvcadm --help`, `clustat(.|\n)*clusvcadm`, ``, ``},
 		{"the group and the folders are there", `getent group cluster; stat -c '%a %n' /etc/cluster /run/cluster /var/lib/cmand /var/log/cluster`,
 			`^cluster:.*\n750 /etc/cluster\n755 /run/cluster\n755 /var/lib/cmand\n755 /var/log/cluster\n$`, ``, ``},
 		{"the example is right but for the names", `cp /etc/cluster/cluster.conf.example /etc/cluster/cluster.conf
