@@ -37,9 +37,9 @@ func nfs(h *host, out *notes, uses map[string][]readiness.Target) {
 		}
 		switch {
 		case m.Has("nolock") || m.Has("local_lock=all") || m.Has("local_lock=posix"):
-			warn("vers=4.2,local_lock=none", " keeps its NFS locks on this node, so QEMU's image locks cannot stop a second copy of a VM")
+			warn("vers=4,local_lock=none", " keeps its NFS locks on this node, so QEMU's image locks cannot stop a second copy of a VM")
 		case m.Type == "nfs" && m.Has("vers=3"):
-			warn("vers=4.2", " uses NFSv3, whose locks do not expire; a dead node's image locks can block a failover until that node returns")
+			warn("vers=4", " uses NFSv3, whose locks do not expire; a dead node's image locks can block a failover until that node returns")
 		}
 	}
 }
