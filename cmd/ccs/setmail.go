@@ -73,7 +73,7 @@ func (c *command) setMailOn(ctx context.Context, h *shellHost, addresses string)
 	case err != nil:
 		return fmt.Errorf("cannot read the mail script: %w", err)
 	case missing != "":
-		return errors.New("it has no mail program; install bsd-mailx or s-nail, and a mail server or relay such as postfix")
+		return errors.New("it has no mail program; install bsd-mailx (on RHEL, s-nail), and a mail server or relay such as postfix")
 	case script == shipped:
 		return fmt.Errorf("%s has no line for the recipient; reinstall the package", setup.ShippedMail)
 	case installed != "" && !setup.IsReleasedMail(installed) && setup.WithRecipient(installed, addresses) != script:

@@ -42,7 +42,7 @@ func TestSetMail(t *testing.T) {
 		r.want(0, "--setmail "+address, "n1 sends its mail to "+address, "n2 sends", "n3 sends")
 		for _, node := range []string{"n1", "n2", "n3"} {
 			calls := content(node + "/calls")
-			if !strings.HasPrefix(calls, "--quiet enable --now cmannotifyd\n-s cluster: test message from ") || !strings.HasSuffix(calls, " "+address+"\n") {
+			if !strings.HasPrefix(calls, "--quiet enable --now cmannotifyd\n-s cluster: test message from ") || !strings.HasSuffix(calls, " "+strings.ReplaceAll(address, ",", " ")+"\n") {
 				t.Errorf("for %s, %s has run:\n%s", address, node, calls)
 			}
 			os.Remove(node + "/calls")

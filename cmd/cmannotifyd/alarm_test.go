@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -128,6 +129,17 @@ func TestScriptOfOneEventTypeKeepsItsEvents(t *testing.T) {
 	m.show(alarmtest.Healthy(), 0)
 	m.show(alarmtest.With(alarm.NodeOffline), time.Hour)
 	m.want("cluster: n2 is offline\n")
+}
+
+// s-nail refuses an argument with several addresses.
+func TestMailScriptPassesEachRecipientAlone(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir+"/mail", "#!/bin/sh\ncat >/dev/null; shift 2; printf '<%s>' \"$@\"\n", 0o755)
+	cmd := exec.Command("sh", "../../contrib/alert/mail")
+	cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "ALERT_ALARM=raised", "ALERT_TEXT=a, b", "ALERT_TO=a@example.com,o'brien@example.com,*"}
+	if got, err := cmd.CombinedOutput(); err != nil || string(got) != "<a@example.com><o'brien@example.com><*>" {
+		t.Errorf("mail gets the recipients %s, %v", got, err)
+	}
 }
 
 func TestBriefAbsenceSendsNoMail(t *testing.T) {

@@ -20,7 +20,8 @@ var releasedMail = []string{
 	"df1ee9a0e771c10e834040d1bc9a0c1c", // 0.5, 0.6
 	"2c100ed60b61b2c583fb909d2a104739", // 0.7
 	"4a77e0dd8993304e55fcf2887ec9c95a", // 0.8, 0.9
-	"a783617bd8ad528a3488e6baf5911470", // 0.10
+	"a783617bd8ad528a3488e6baf5911470", // 0.10, 0.11
+	"8a83ebda77712585141511f7bb9736fc", // 0.12
 }
 
 const shippedRecipient = `: "${ALERT_TO:=root}"`
