@@ -124,8 +124,8 @@ func TestShortLeaseCountsFromTheLaterPath(t *testing.T) {
 		w.node(2).hung, w.node(1).silentCmd = true, silentCmand
 		w.pass(1500 * time.Millisecond)
 		w.part()
-		if w.pass(time.Minute); w.node(1).ShortEnded() == 0 {
-			t.Error("the lease does not end")
+		if w.pass(time.Minute); w.node(1).peerContact() < w.node(2).Contact() {
+			t.Errorf("node 1 counts from %v, and node 2 from %v", w.node(1).peerContact(), w.node(2).Contact())
 		}
 	}
 }
@@ -235,5 +235,17 @@ func TestRandomShortLeases(t *testing.T) {
 	}
 	if ends == 0 {
 		t.Error("no lease has ended a node")
+	}
+}
+
+// corosync passes no token before qdiskd has answered.
+func TestReunitedPairAwaitsNoVerdict(t *testing.T) {
+	w := newCabledPair(t)
+	w.node(2).hung = true
+	w.part()
+	w.pass(6 * time.Second)
+	w.ring(1, 2)
+	if w.pass(tick); w.node(2).polledRing != w.node(2).installed {
+		t.Error("node 2 delays the ring that would renew its lease")
 	}
 }
