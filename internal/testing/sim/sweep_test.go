@@ -93,7 +93,7 @@ func (j *judge) rate(t *testing.T) (rows []string) {
 		switch {
 		case !slices.Contains([]harmKind{cameLate, stayedDown, shutDown, switchedOff, stuck}, harm.kind):
 			t.Errorf("%s: %s", j.name, harm)
-		case len(j.strikes) == 1 && j.healthy(harm.host) && harm.usable:
+		case len(j.strikes) == 1 && j.healthy(harm.host) && harm.usable && !j.awaitsAbsentHost(harm):
 			t.Errorf("%s: I34: %s", j.name, harm)
 		case i < 0:
 			t.Errorf("%s: no row: %s", j.name, harm)

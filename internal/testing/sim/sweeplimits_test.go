@@ -19,6 +19,7 @@ var (
 )
 
 var limitRows = []limitRow{
+	{"You add a VM as a host fails", waits, (*judge).awaitsAbsentHost},
 	{"libvirtd", waits, func(j *judge, h guestHarm) bool {
 		needsLibvirtd := len(j.strikes) == 2 || j.op.name == "disk" // to restart or to resume
 		return j.hit(h.host, "libvirtd") && needsLibvirtd
@@ -75,6 +76,12 @@ var limitRows = []limitRow{
 		}
 		return j.nodes() == 2 && j.twoFaults(restores, leavesNoCurrentHost) && (j.strikes[0].node != j.strikes[1].node || j.has("link"))
 	}},
+}
+
+// awaitsAbsentHost reports whether the harm is the wait of an added VM for a host that no BMC reports off (I40).
+func (j *judge) awaitsAbsentHost(h guestHarm) bool {
+	unconfirmed := func(k strike) bool { return losesHost(k) && (!j.hasBMCs() || k.name != "host") }
+	return j.op.name == "add" && h.guest == "vm:d" && h.host == nil && slices.ContainsFunc(j.strikes, unconfirmed)
 }
 
 // during reports whether a host has failed or become unfit during one of some operations.
