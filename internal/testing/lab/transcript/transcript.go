@@ -12,7 +12,7 @@ import (
 
 // Step is one command of a document and what it is shown to print.
 type Step struct {
-	Where   string // host1 to host3, both, all, you, power, manual, browser
+	Where   string // host1 to host3, both, all, you, power, manual, browser, page
 	Command string // with the text that it reads (<<END), where it has one
 	Want    []string
 	Line    int // of the document, from 1, where the command begins
@@ -20,7 +20,7 @@ type Step struct {
 }
 
 var (
-	prompt  = regexp.MustCompile(`^(host[123]|both|all|you|power|manual|browser)[#$] (.+)$`)
+	prompt  = regexp.MustCompile(`^(host[123]|both|all|you|power|manual|browser|page)[#$] (.+)$`)
 	heredoc = regexp.MustCompile(`<<'?(\w+)'?`)
 )
 

@@ -30,7 +30,7 @@ import (
 )
 
 func main() {
-	r := &reader{out: os.Stdout, limit: 5 * time.Minute}
+	r := &reader{out: os.Stdout, limit: 5 * time.Minute, closePage: func() {}}
 	flag.BoolVar(&r.update, "update", false, "write what was printed into the documents where it differs")
 	flag.BoolVar(&r.keep, "keep", false, "after a failure, keep the hosts and repeat the command when the document changes")
 	flag.StringVar(&r.debian, "debian", "bookworm", "Debian `release` of the hosts")
@@ -63,6 +63,9 @@ type reader struct {
 	watchdog        bool
 	watchdogTimeout time.Duration
 	volumes         string
+
+	page      context.Context // the tab of the latest step `browser#`
+	closePage func()
 }
 
 func (r *reader) follow(ctx context.Context, dist string, documents []string) (err error) {
@@ -70,6 +73,7 @@ func (r *reader) follow(ctx context.Context, dist string, documents []string) (e
 		return err
 	}
 	defer func() { err = r.lab.End(err) }()
+	defer func() { r.closePage() }()
 	r.dir = filepath.Join(r.lab.Logs, "you")
 	if err := r.lay(dist); err != nil {
 		return err
@@ -268,6 +272,8 @@ func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 		return string(out), err
 	case "browser":
 		return r.logIn(ctx, s.Command)
+	case "page":
+		return r.awaitPage(ctx, s.Command)
 	case "power":
 		return "", r.power(ctx, s.Command)
 	case "both", "all":
