@@ -18,6 +18,7 @@ import (
 
 // process is one life of a host's cmand.
 type process struct {
+	victimBoots  int  // of the latest victim, when its fence method began
 	beganLagging bool // the previous cmand had some state only in memory
 
 	h         *host

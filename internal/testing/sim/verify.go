@@ -28,6 +28,7 @@ type audibleVictim struct {
 // noteAudibleVictim remembers such an operation for checkFenceVerified.
 func (s *Sim) noteAudibleVictim(p *process, a rgmanager.Fence) {
 	victim := s.host(a.Victim)
+	p.victimBoots = victim.Boots
 	if !a.Fabric && !s.reform && p.h.reaches(victim) && victim.ring != p.h.ring {
 		p.audible = audibleVictim{a.Op, s.topologies}
 	}
@@ -42,6 +43,7 @@ func (s *Sim) checkFenceVerified(p *process, ev rgmanager.Event) {
 	if f, ok := ev.(rgmanager.Fenced); ok && f.Error == "" && s.set.hasWitness() && len(f.Attempts) > 0 && f.Attempts[0].Device == "power" {
 		victim := s.host(f.Victim)
 		booted := victim.proc != nil && victim.proc.core.Manager() != nil && !victim.proc.core.Manager().Formed() && len(victim.Runs) == 0 // so it has really been off
+		booted = booted || victim.Boots != p.victimBoots && len(victim.Runs) == 0
 		if victim.lied == p.h && !booted && !victim.lieHidden && victim.visiblyWrites(p.h) {
 			s.fail("I8", "node %d reports node %d as powered off, although it still writes to the witness", p.h.ID, f.Victim)
 		}
