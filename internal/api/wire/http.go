@@ -2,21 +2,21 @@ package wire
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"strconv"
+	"net/http"
 	"strings"
 )
 
 // maxHead is the maximum size of a response's status line and headers, in bytes.
 const maxHead = 64 << 10
 
-// answer is cmand's HTTP response to one request. Its body ends when the connection closes.
+// answer is cmand's HTTP response to one request.
 type answer struct {
 	io.Reader // the body
 	limit     *io.LimitedReader
@@ -25,59 +25,32 @@ type answer struct {
 	conn      net.Conn
 }
 
-// send sends one request and reads the response headers. It uses HTTP/1.0 (RFC 1945), so the body is
-// never chunked and extends to the end of the connection. Canceling ctx interrupts reads.
+// send sends one request on its own connection, and reads the response headers. Canceling ctx interrupts reads.
 func (c *Client) send(ctx context.Context, method, path string, body []byte) (*answer, error) {
+	request, err := http.NewRequest(method, "http://cmand"+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Close = true
+	if c.browser != "" {
+		request.Header.Set(BrowserHeader, c.browser)
+	}
 	conn, err := c.dial(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot contact cmand: %w", err)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	end := func() { stop(); conn.Close() }
-	head := fmt.Sprintf("%s %s HTTP/1.0\r\nHost: cmand\r\nContent-Length: %d\r\n", method, path, len(body))
-	if c.browser != "" {
-		head += BrowserHeader + ": " + c.browser + "\r\n"
-	}
 	// A write error counts only if there is no response: cmand may refuse a request before reading all of it.
-	_, unsent := conn.Write(append([]byte(head+"\r\n"), body...))
+	unsent := request.Write(conn)
 	limit := &io.LimitedReader{R: interruptible{ctx, conn}, N: maxHead}
-	r := bufio.NewReader(limit)
-	code, err := readHead(r)
+	response, err := http.ReadResponse(bufio.NewReader(limit), request)
 	if err != nil {
 		end()
 		return nil, fmt.Errorf("cannot contact cmand: %w", cmp.Or(ctx.Err(), unsent, err))
 	}
 	limit.N = maxAnswer
-	return &answer{r, limit, code, end, conn}, nil
-}
-
-// readHead reads the status line and headers, and returns the status code with its reason phrase.
-func readHead(r *bufio.Reader) (string, error) {
-	first, err := r.ReadString('\n')
-	if err != nil {
-		return "", noEnd(err)
-	}
-	version, code, ok := strings.Cut(strings.TrimSpace(first), " ")
-	if _, err := strconv.Atoi(code[:min(3, len(code))]); !ok || err != nil || !strings.HasPrefix(version, "HTTP/1.") {
-		return "", fmt.Errorf("invalid response beginning with %.40q", first)
-	}
-	for {
-		line, err := r.ReadSlice('\n')
-		if err != nil {
-			return "", noEnd(err)
-		}
-		if len(line) <= 2 {
-			return code, nil
-		}
-	}
-}
-
-// noEnd converts io.EOF to io.ErrUnexpectedEOF, for places where EOF means a truncated response.
-func noEnd(err error) error {
-	if errors.Is(err, io.EOF) {
-		return io.ErrUnexpectedEOF
-	}
-	return err
+	return &answer{response.Body, limit, response.Status, end, conn}, nil
 }
 
 // interruptible is a connection whose failed reads return the context's error once ctx is done.

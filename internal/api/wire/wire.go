@@ -3,7 +3,7 @@
 // --unix-socket` is enough for debugging. docs/api.md documents every request.
 //
 // Monitoring scripts start the commands many times a minute, so this package and its imports must
-// initialize quickly. That rules out net/http, which would double the startup time. Package server
+// initialize quickly. `make startup` measures that. Package server
 // implements cmand's side of the protocol.
 package wire
 

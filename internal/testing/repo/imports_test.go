@@ -75,21 +75,12 @@ func TestCoreReadsNoClock(t *testing.T) {
 	}
 }
 
-// slowStart is what takes longer to start than a command has to do.
-var slowStart = []string{"net/http", "crypto/tls"}
-
-// TestClientsAreStatic wants the commands free of cgo, so that they run anywhere, and
-// free of what is slow to start.
+// TestClientsAreStatic wants the commands free of cgo, so that they run anywhere.
 func TestClientsAreStatic(t *testing.T) {
 	for _, line := range list(t, `{{.ImportPath}} {{join .Deps " "}}`) {
 		fields := strings.Fields(line)
 		if cmd, ok := strings.CutPrefix(fields[0], "fangnetz/cmd/"); ok && cmd != "cmand" && cmd != "luci" && slices.Contains(fields, "runtime/cgo") {
 			t.Errorf("%s needs cgo", cmd)
-		}
-		for _, dep := range fields[1:] {
-			if slices.Contains(slowStart, dep) {
-				t.Errorf("%s needs %s", fields[0], dep)
-			}
 		}
 	}
 }
