@@ -18,14 +18,18 @@ func newCablePair(t *testing.T, edits ...string) cablePair {
 	return cablePairIn(t, l, edits...)
 }
 
-// cablePairIn is newCablePair for a rack whose hosts are off. Without UseDirectCable, both links use the switch.
+// cablePairIn is newCablePair for a rack whose hosts are off.
 func cablePairIn(t *testing.T, l *Lab, edits ...string) cablePair {
 	p := cablePair{witnessPairIn(t, l, "vm1", "vm2")}
-	p.form(t, append(cableAsSecondLink(t, l), edits...)...)
+	p.start(t, edits...)
+	return p
+}
+
+func (p cablePair) start(t *testing.T, edits ...string) {
+	p.form(t, append(cableAsSecondLink(t, p.Lab), edits...)...)
 	for i, h := range p.Hosts {
 		p.place(t, h, p.guests[i])
 	}
-	return p
 }
 
 // cableAsSecondLink moves the node names of running hosts to the public network. It returns the edits of cluster.conf

@@ -54,11 +54,16 @@ func (h *Host) followDirectCable(ctx context.Context) error {
 		if carrier && i < 2 {
 			state = "up"
 		}
-		const linkLocalFrames = 0xfffd // all but flow control, which Linux never forwards
-		lines := fmt.Sprintf("link set %s type bridge_slave group_fwd_mask %d\nlink set %[1]s %[3]s\n", each.port(Cluster), linkLocalFrames, state)
+		lines := forwardAll(each.port(Cluster)) + fmt.Sprintf("link set %s %s\n", each.port(Cluster), state)
 		if err := ip(ctx, lines); err != nil && each == h && exists(h) {
 			return err
 		}
 	}
 	return nil
+}
+
+// forwardAll returns the line for ip that makes a bridge port forward the frames that a switch must drop.
+func forwardAll(port string) string {
+	const linkLocalFrames = 0xfffd // all but flow control, which Linux never forwards
+	return fmt.Sprintf("link set %s type bridge_slave group_fwd_mask %d\n", port, linkLocalFrames)
 }
