@@ -142,7 +142,7 @@ bench-movedisk: deps-demo build ## measure a disk move beside virsh blockcopy
 	$(LAB_BENCH) '^BenchmarkBackup$$' -benchtime 5x
 bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
-bench-cord: deps-bench build ## measure the failover of a host that is off, hung or unplugged, beside Pacemaker
+bench-cord: deps-bench deps build ## measure the failover of a host that is off, hung or unplugged, beside Pacemaker
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkPulledCord$$/$(ONLY)' -benchtime 1x || exit; done
 bench-outage: deps-bench build ## measure what a replugged cable and a switch reboot cost, beside Pacemaker
 	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkOutage$$/$(ONLY)' -benchtime 1x || exit; done

@@ -44,27 +44,95 @@ func BenchmarkPulledCord(b *testing.B) {
 		{"hung-three", hang, timing.DeviceTimeout, 3, nil, nil},
 		{"hung-short", hang, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},
 		{"cord", pull, timing.DeviceTimeout, 2, nil, pacemakerWithSBD},
-		{"tutorial", pull, timing.DeviceTimeout, 2, asInTutorial, pacemakerWithSBD},
+		{"cable-off", powerOff, timing.DeviceTimeout, 2, nil, withBMC},
+		{"cable-hung", hang, timing.DeviceTimeout, 2, nil, withBMC},
+		{"cable-cord", pull, timing.DeviceTimeout, 2, nil, pacemakerWithSBD},
 		{"cord-three", pull, timing.DeviceTimeout, 3, nil, nil},
 		{"pdu", pull, timing.DeviceTimeout, 2, withPDU, pacemakerWithPDU},
 		{"short", pull, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},
 		{"fast", pull, 5 * time.Second, 2, []string{`outage_timeout="180"`, `outage_timeout="0" watchdog_timeout="5"`, "<totem", `<cman quorum_dev_poll="3000"/><totem`}, pacemakerWithSBD},
 	} {
+		cable := strings.HasPrefix(c.name, "cable")
+		newRack := func(b *testing.B) *Lab {
+			l := rack(b, c.nodes, programs(b)...)
+			if cable {
+				l.UseDirectCable()
+			}
+			return startCordRack(b, l, c.watchdog)
+		}
 		b.Run(c.name+"/fangnetz", func(b *testing.B) {
-			l := cordRack(b, c.nodes, c.watchdog)
-			startRecommended(b, l, c.edits, "vm2")
-			benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
+			l := newRack(b)
+			if cable {
+				setUpWithCable(b, l)
+			} else {
+				startRecommended(b, l, c.edits, "vm2")
+				benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
+			}
 			measureFailure(b, l, c.fail, fencedByCmand)
 		})
 		if c.peer != nil {
 			b.Run(c.name+"/pacemaker", func(b *testing.B) {
-				l := cordRack(b, c.nodes, c.watchdog)
+				l := newRack(b)
 				must(b, l.Hosts[0].WriteFile("/usr/sbin/fence_timed", timed("fence_ipmilan"), 0o755))
-				pacemakerGuest(b, l.Hosts, Guest{Name: "vm2", Unit: 2}, cordToken, c.peer(b, l, c.watchdog))
+				peer := c.peer(b, l, c.watchdog)
+				peer.twoLinks = cable
+				pacemakerGuest(b, l.Hosts, Guest{Name: "vm2", Unit: 2}, cordToken, peer)
 				measureFailure(b, l, c.fail, fencedByPacemaker)
 			})
 		}
 	}
+	b.Run("cable-drbd/fangnetz", measureMirroredCord)
+}
+
+// shortLeaseInForce is a shell condition.
+const shortLeaseInForce = `clustat --json | grep '"in_force": true'`
+
+// setUpWithCable runs ccs --setup on the hosts of cordRack, and starts vm2 on the second one.
+func setUpWithCable(b *testing.B, l *Lab) {
+	(&story{Lab: l}).prepareSetup(b)
+	cableAsSecondLink(b, l)
+	home, w := l.Hosts[1], l.Watch("vm2")
+	must(b, home.Define(b.Context(), Guest{Name: "vm2", Unit: 2}))
+	run(b, home, "sh", "-ec", "ccs --setup cord --witness "+sbdDisk+withBMCs(l.Hosts...)+" | tee /root/out; grep 'link is the direct cable' /root/out"+
+		"; ccs --addvm vm2 autostart=0 --activate; clusvcadm -e vm:vm2 -m "+home.ClusterName())
+	awaitTick(b, w, home)
+	for _, h := range l.Hosts {
+		run(b, h, "timeout", "120", "sh", "-c", "virsh capabilities; until "+shortLeaseInForce+"; do sleep 1; done")
+	}
+}
+
+// measureMirroredCord pulls a cord of the pair of docs/mirror.md, with a guest on each host. It reports the longest time
+// between two writes of each guest, on the hosts' clocks.
+func measureMirroredCord(b *testing.B) {
+	r := newCabledMirrorRig(b)
+	r.setUpWith(b, "--witness "+r.serveWitness(b))
+	guests := r.addWebAndDB(b)
+	for _, h := range r.pair {
+		r.await(b, h, shortLeaseInForce)
+	}
+	written, last, longest := map[string]int{}, map[string]time.Time{}, map[string]time.Duration{}
+	pulled := time.Now()
+	for _, vm := range guests {
+		written[vm], last[vm] = len(r.acks(vm)), pulled
+	}
+	r.pullCordOf(b, r.host2)
+	for restarted := false; !restarted; time.Sleep(100 * time.Millisecond) {
+		if time.Since(pulled) > emulatedLimit {
+			b.Fatal("db has not restarted")
+		}
+		restarted = r.last("db").host == r.host1
+		for _, vm := range guests {
+			longest[vm] = max(longest[vm], time.Since(last[vm]))
+			if n := len(r.acks(vm)); n > written[vm] {
+				written[vm], last[vm] = n, time.Now()
+			}
+		}
+	}
+	r.judge(b, guests...)
+	if boots := r.last("web").boot; boots != 1 {
+		b.Errorf("the survivor's guest has booted %d times", boots)
+	}
+	samples{"lost-guest-s": {r.hostSeconds(longest["db"])}, "survivor-stall-s": {r.hostSeconds(longest["web"])}}.report(b)
 }
 
 var withoutOutageTimeout = []string{`outage_timeout="180"`, `outage_timeout="0"`}
@@ -93,7 +161,10 @@ const sbdDisk = "/dev/mapper/sbd"
 
 // cordRack returns running hosts with simulated watchdog devices.
 func cordRack(b *testing.B, nodes int, watchdog time.Duration) *Lab {
-	l := rack(b, nodes, programs(b)...)
+	return startCordRack(b, rack(b, nodes, programs(b)...), watchdog)
+}
+
+func startCordRack(b *testing.B, l *Lab, watchdog time.Duration) *Lab {
 	_, err := l.AddVolume(b.Context(), "sbd", 4<<20)
 	must(b, err)
 	for _, h := range l.Hosts {

@@ -56,7 +56,10 @@ func startPacemaker(b *testing.B, hosts []*Host, n int) {
 
 // pacemaker is a cluster: lines of corosync.conf's totem section, sections of the CIB, and shell commands that run
 // between the starts of corosync and Pacemaker.
-type pacemaker struct{ totem, options, resources, constraints, topology, prepare string }
+type pacemaker struct {
+	totem, options, resources, constraints, topology, prepare string
+	twoLinks                                                  bool // the public network is the first, and the cluster network the second
+}
 
 // nvpairs converts settings of the form name=value.
 func nvpairs(settings ...string) (xml string) {
@@ -76,7 +79,11 @@ func nvpairsOf(resource string, settings ...string) string {
 func (p pacemaker) start(b *testing.B, hosts []*Host, n int) {
 	var nodes strings.Builder
 	for _, h := range hosts {
-		fmt.Fprintf(&nodes, "node {\nnodeid: %d\nname: %s\nring0_addr: %s\n}\n", h.number, h.Name, h.Address(Cluster))
+		rings := "ring0_addr: " + h.Address(Cluster)
+		if p.twoLinks {
+			rings = "ring0_addr: " + h.Address(Public) + "\nring1_addr: " + h.Address(Cluster)
+		}
+		fmt.Fprintf(&nodes, "node {\nnodeid: %d\nname: %s\n%s\n}\n", h.number, h.Name, rings)
 	}
 	quickSetup := nvpairs("dc-deadtime=3s", "load-threshold=10000%")
 	cib := `<cib validate-with="pacemaker-3.0" admin_epoch="1" epoch="1" num_updates="0"><configuration>

@@ -85,7 +85,7 @@ func TestMirror(t *testing.T) {
 	t.Run("override", r.forceOldCopy) // it comes last, because it loses writes
 }
 
-func (r *mirrorRig) addWebAndDB(t *testing.T) []string {
+func (r *mirrorRig) addWebAndDB(t testing.TB) []string {
 	guests := []string{"web", "db"}
 	for i, vm := range guests {
 		r.addGuest(t, r.pair[i], vm, r.addMirror(t, vm), vm == "web")

@@ -28,6 +28,7 @@ type mirrorRig struct {
 const mirrorBoot = `while [ -e /var/log/stay-off ]; do sleep 1; done
 export NOTIFY_SOCKET=/run/notify
 dmesg -w >>/var/log/kernel &
+[ ! -e /var/log/watchdog-card ] || modprobe i6300esb
 [ ! -e /etc/modules-load.d/softdog.conf ] || modprobe softdog
 [ ! -e /var/log/no-carrier ] || ip addr flush dev eth1
 [ ! -s /etc/fstab ] || { modprobe nfsv4; timeout 15 mount -a; }
@@ -56,11 +57,14 @@ func newSlowedMirrorRig(t testing.TB, hosts, slowdown int) *mirrorRig {
 	return mirrorRigIn(t, newSlowedSANRig(t, hosts, slowdown))
 }
 
-// newCabledMirrorRig has the wiring of the guide. The other rigs have a second switch in place of the direct cable.
+// newCabledMirrorRig has the wiring of the guide, and hardware watchdogs. Those keep real time, so they expire early.
+// The other rigs have a second switch in place of the direct cable, and softdog.
 func newCabledMirrorRig(t testing.TB) *mirrorRig {
 	rig := newSlowedSANRig(t, 3, 2)
 	rig.UseDirectCable()
-	return mirrorRigIn(t, rig)
+	r := mirrorRigIn(t, rig)
+	r.both(t, "touch /var/log/watchdog-card; modprobe i6300esb")
+	return r
 }
 
 func mirrorRigIn(t testing.TB, rig *sanRig) *mirrorRig {

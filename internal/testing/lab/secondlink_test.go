@@ -22,8 +22,6 @@ func altNamesOn(link Link, hosts []*Host) (edits []string) {
 	return edits
 }
 
-var asInTutorial = withAltNames([]*Host{{number: 1}, {number: 2}})
-
 func twoLinkCluster(t *testing.T, nodes int, edits ...string) *witnessPair {
 	return twoLinkClusterIn(t, rack(t, nodes, programs(t)...), edits...)
 }

@@ -163,7 +163,7 @@ const restartCmand = `[ "$*" != "restart cmand.service" ] || { pkill -KILL -x cm
 // loadSoftdog replaces modprobe.
 const loadSoftdog = "#!/bin/sh\n[ \"$*\" != '-n softdog' ] || exit 0\n[ \"$*\" = softdog ] && ln -f " + unloadedWatchdog + " " + WatchdogDevice + "\n"
 
-func (s *story) prepareSetup(t *testing.T) {
+func (s *story) prepareSetup(t testing.TB) {
 	for _, h := range s.Hosts {
 		must(t, h.WriteFile("/usr/sbin/systemctl", stopAndStartCmand+restartCmand, 0o755))
 		must(t, h.WriteFile("/usr/sbin/modprobe", loadSoftdog, 0o755))
