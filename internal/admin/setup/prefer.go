@@ -18,12 +18,7 @@ func Prefer(text []byte, c *conf.Config, service, node string) ([]byte, error) {
 	if s == nil {
 		return nil, fmt.Errorf("cluster.conf has no %s", service)
 	}
-	old, hasDomain := c.Domain(s.Domain)
-	if !hasDomain {
-		for _, n := range c.Nodes {
-			old.Members = append(old.Members, conf.DomainMember{Node: n.Name})
-		}
-	}
+	old, _ := c.Domain(s.Domain)
 	if old.Restricted && !old.Lists(node) {
 		return nil, fmt.Errorf("the failover domain %s restricts %s to other nodes; to allow %s for all its services, run ccs --addfailoverdomainnode %s %s --activate",
 			old.Name, service, node, cluster.ShellWord(old.Name), cluster.ShellWord(node))
@@ -32,7 +27,12 @@ func Prefer(text []byte, c *conf.Config, service, node string) ([]byte, error) {
 	if len(tiers) > 0 && slices.Equal(tiers[0], []string{node}) {
 		return nil, nil
 	}
+	wasPreference := old.Ordered && len(old.Members) == 1
 	tiers = withFirst(tiers, node)
+	ranksOthersEqually := len(tiers) == 2 && len(tiers[1]) == len(c.Nodes)-1
+	if (wasPreference || ranksOthersEqually) && !old.Restricted && !old.NoFailback {
+		tiers = tiers[:1] // the other nodes would rank before one that joins later
+	}
 	for _, d := range c.Domains {
 		sameOptions := d.Ordered && d.Restricted == old.Restricted && d.NoFailback == old.NoFailback
 		if sameOptions && slices.EqualFunc(tiersOf(c, d), tiers, slices.Equal) {

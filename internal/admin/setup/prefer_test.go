@@ -42,7 +42,10 @@ func domainXML(name, options string, members ...string) string {
 func TestPrefer(t *testing.T) {
 	const ordered = `ordered="1"`
 	for _, c := range []struct{ fact, domains, want string }{
-		{"no domain", "", "prefer-n2-2 [[n2] [n1 n3 n4]]"},
+		{"no domain", "", "prefer-n2-2 [[n2]]"},
+		{"an earlier preference is replaced", domainXML("d", ordered, "n1=1"), "prefer-n2-2 [[n2]]"},
+		{"so is one of release 0.11", domainXML("d", ordered, "n1=1", "n2=2", "n3=2", "n4=2"), "prefer-n2-2 [[n2]]"},
+		{"nofailback holds only among members", domainXML("d", ordered+` nofailback="1"`, "n1=1", "n2=2", "n3=2", "n4=2"), "prefer-n2-2 [[n2] [n1 n3 n4]]"},
 		{"the others keep their order", domainXML("d", ordered, "n4=1", "n3=5", "n2=7", "n1=9"), "prefer-n2-2 [[n2] [n4] [n3] [n1]]"},
 		{"a single preference is replaced", domainXML("d", ordered, "n1=1", "n2=2", "n3=2"), "prefer-n2-2 [[n2] [n1 n3]]"},
 		{"unordered priorities mean nothing", domainXML("d", "", "n2=1", "n3=2", "n4=3"), "prefer-n2-2 [[n2] [n3 n4]]"},
