@@ -13,6 +13,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -38,11 +39,38 @@ func (d *Daemon) Reboot(ctx context.Context, r wire.RebootRequest) (wire.Answer,
 	event := func(id string) rgmanager.RebootRequest {
 		return rgmanager.RebootRequest{ID: id, From: d.self, By: d.userAtNode(user), Nodes: r.Nodes, All: r.All, Cancel: r.Cancel, Options: r.RebootOptions}
 	}
-	if r.DryRun {
+	switch why := d.partialUpgrade(ctx, r); {
+	case why != "" && r.DryRun:
+		return wire.Answer{Result: cluster.Failure, Problem: why, DryRun: &cluster.DryRun{Steps: []string{}, Problem: why}}, nil
+	case why != "":
+		return wire.Answer{Result: cluster.Failure, Problem: why}, nil
+	case r.DryRun:
 		return d.previewReboot(ctx, event)
 	}
 	reply, err := d.request(ctx, func(id string) rgmanager.Event { return event(id) })
 	return wire.Answer{Result: reply.Result, Problem: reply.Problem}, err
+}
+
+// partialUpgrade returns a refusal if only some nodes of a request have upgrade hooks. It ignores their names, which
+// differ between distributions. A node with a Problem stops the plan by itself.
+func (d *Daemon) partialUpgrade(ctx context.Context, r wire.RebootRequest) string {
+	var ids cluster.NodeIDs
+	var c *conf.Config
+	d.query(ctx, func() { ids, c = slices.Clone(d.core.View().Members), d.conf() })
+	ids = slices.DeleteFunc(ids, func(id cluster.NodeID) bool { return !r.All && !slices.Contains(r.Nodes, id) })
+	var with, without []string
+	for i, f := range wait.Map(ids, len(ids), func(id cluster.NodeID) cluster.RebootFacts { return d.askRebootFacts(ctx, id) }) {
+		if len(f.Hooks) > 0 {
+			with = append(with, c.NodeName(ids[i]))
+		} else if f.Problem == "" {
+			without = append(without, c.NodeName(ids[i]))
+		}
+	}
+	if len(with) == 0 || len(without) == 0 {
+		return ""
+	}
+	return "only " + strings.Join(with, ", ") + " would be upgraded; copy the hooks in /etc/cluster/upgrade.d to " + strings.Join(without, ", ") +
+		", or name the two groups in separate requests"
 }
 
 // previewReboot is the dry run of a request. `event` runs on the loop.
