@@ -207,7 +207,7 @@ SYSTEMD  := $(DESTDIR)/usr/lib/systemd/system
 install: build ## install on this host or under DESTDIR
 	[ -n '$(DESTDIR)' ] || [ $(LAYOUT) != debian ] || ! command -v dpkg-divert >/dev/null || contrib/packages/deb/preinst install
 	install -D -m 755 -t $(DESTDIR)/usr/sbin $(CLIENTS:%=$(BIN)/%) $(DAEMONS:%=$(BIN)/%)
-	install -m 755 contrib/agents/clulog $(DESTDIR)/usr/sbin
+	install -m 755 contrib/agents/clulog contrib/backup/vm-backup $(DESTDIR)/usr/sbin
 	install -D -m 644 -t $(DESTDIR)/usr/share/cluster contrib/agents/ocf-shellfuncs
 	install -d $(DESTDIR)/usr/share/man/man5 $(DESTDIR)/usr/share/man/man8
 	for p in man/*; do gzip -9n <$$p >$(DESTDIR)/usr/share/man/man$${p##*.}/$${p##*/}.gz; done
@@ -216,7 +216,7 @@ install: build ## install on this host or under DESTDIR
 	for l in $(LINKS); do ln -sf $${l#*:} $(DESTDIR)/usr/sbin/$${l%:*}; ln -sf $${l#*:} $(BASH)/$${l%:*}; done
 	install -d $(DESTDIR)/usr/bin && ln -sf ../sbin/ccs $(DESTDIR)/usr/bin/ccs_sync # its path in RHCS
 	[ $(DESTDIR)/usr/bin -ef $(DESTDIR)/usr/sbin ] || ln -sf ../sbin/clustat ../sbin/clusvcadm $(DESTDIR)/usr/bin # Debian's users lack sbin in their PATH
-	install -D -m 644 -t $(SYSTEMD) contrib/systemd/*.service contrib/systemd/*.socket
+	install -D -m 644 -t $(SYSTEMD) contrib/systemd/*.service contrib/systemd/*.socket contrib/systemd/*.timer
 	install -D -m 644 -t $(SYSTEMD)/cmand.service.d contrib/systemd/cmand.service.d/*
 	install -D -m 644 -t $(SYSTEMD)/session-.scope.d contrib/systemd/session-.scope.d/*
 	install -D -m 644 -t $(SYSTEMD)/dlm.service.d contrib/systemd/dlm.service.d/*

@@ -24,6 +24,19 @@ func serveHold(b wire.ToolBackend, r *http.Request) (any, error) {
 	return b.Hold(r.Context(), req, pid)
 }
 
+// serveBackup records the beginning or the end of a VM's daily backup.
+//
+//	> POST /v1/services/backup
+//	> {"service":"vm:web","ended":true}
+//	< 200 {"result":0}
+func serveBackup(b wire.ToolBackend, r *http.Request) (any, error) {
+	var req wire.BackupReport
+	if err := decode(r.Body, &req); err != nil {
+		return nil, err
+	}
+	return b.ReportBackup(r.Context(), req)
+}
+
 // serveMoveDisk begins to move a disk of a running VM.
 //
 //	> POST /v1/disks/move

@@ -39,6 +39,7 @@ func routes() []route {
 		{"GET", wire.AddressesPath, wire.Operate, 0, inspecting(serveAddresses)},
 		{"POST", wire.ReleasePath, wire.Configure, maxRequest, inspecting(serveRelease)},
 		{"POST", wire.HoldPath, wire.Operate, maxRequest, inspecting(serveHold)},
+		{"POST", wire.BackupPath, wire.Configure, maxRequest, inspecting(serveBackup)},
 		{"POST", wire.MoveDiskPath, wire.Configure, maxRequest, inspecting(serveMoveDisk)},
 		{"POST", wire.ManualStartPath, wire.Configure, maxRequest, inspecting(serveManualStart)},
 		{"GET", wire.WhatIfPath, wire.Operate, 0, inspecting(serveWhatIf)},

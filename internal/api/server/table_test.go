@@ -123,7 +123,7 @@ func TestEachRequestTakesItsRight(t *testing.T) {
 		"POST /v1/expected": wire.Configure, "POST /v1/votes": wire.Configure, "POST /v1/kill": wire.Configure, "POST /v1/leave": wire.Configure,
 		"POST /v1/reboot": wire.Configure, "POST /v1/storage": wire.Configure, "POST /v1/fence/dlm": wire.Configure, "POST /v1/fence/drbd": wire.Configure,
 		"POST /v1/config/try": wire.Configure, "POST /v1/fence/prove": wire.Configure,
-		"POST /v1/services/hold": wire.Operate, "POST /v1/disks/move": wire.Configure, "POST /v1/guard/start": wire.Configure,
+		"POST /v1/services/hold": wire.Operate, "POST /v1/services/backup": wire.Configure, "POST /v1/disks/move": wire.Configure, "POST /v1/guard/start": wire.Configure,
 		"POST /v1/records/sync": wire.Operate, "POST /v1/records/restore": wire.Configure,
 		"POST /v1/fence": wire.Configure, "POST /v1/fence/ack": wire.Configure, "POST /v1/key": wire.Configure, "POST /v1/examine": wire.Configure,
 	}

@@ -16,6 +16,7 @@ import (
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/proc"
@@ -89,6 +90,14 @@ func (h *holder) Hold(ctx context.Context, r wire.Hold, pid int) (wire.Answer, e
 		answer.Problem = h.disks.DropBrokenCheckpoints(ctx, strings.TrimPrefix(r.Service, "vm:"))
 	}
 	return answer, nil
+}
+
+// ReportBackup implements wire.ToolBackend.
+func (d *Daemon) ReportBackup(ctx context.Context, r wire.BackupReport) (wire.Answer, error) {
+	reply, err := d.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.BackupReported{ID: id, From: d.self, Service: r.Service, Ended: r.Ended, Failure: r.Failure, Inner: r.Inner}
+	})
+	return wire.Answer{Result: reply.Result, Problem: reply.Problem}, err
 }
 
 // followHold ends a hold when its process exits. The core itself applies the time limit.

@@ -33,6 +33,9 @@ func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
 	case rgmanager.RebootTaskDone:
 		e.Error = secrets.Redact(e.Error)
 		return e
+	case rgmanager.BackupReported:
+		e.Failure = secrets.Redact(e.Failure)
+		return e
 	case rgmanager.Unfenced:
 		e.Error = secrets.Redact(e.Error)
 		return e

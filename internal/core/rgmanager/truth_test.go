@@ -214,7 +214,7 @@ var newValues = map[string][]string{
 	"migrate_auto_converge": {"no"}, "fault_timeout": {"5"}, "ready": {"agent"}, "ready_program": {"true"}, "ready_delay": {"5"}, "ready_timeout": {"9"},
 	"heartbeat": {"agent"}, "guest_shutdown": {"disable"}, "migration_transport": {"tls"}, "migration_mapping": {"node1:a"},
 	"migration_uri": {"qemu+ssh://%s/system"}, "tunnelled": {"yes"}, "no_kill": {"yes"}, "snapshot": {"/s"}, "status_program": {"true"},
-	"use_virsh": {"1"}, "hypervisor": {"qemu"}, "hypervisor_uri": {"qemu:///system"},
+	"use_virsh": {"1"}, "hypervisor": {"qemu"}, "hypervisor_uri": {"qemu:///system"}, "backup": {"no"},
 
 	"ordered": {"1"}, "restricted": {"0", "1"}, "nofailback": {"1"},
 }

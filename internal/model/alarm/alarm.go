@@ -107,6 +107,7 @@ func (f Facts) conditions() []Alarm {
 	l.nodes()
 	l.mirrors()
 	l.services()
+	l.backups()
 	l.modes()
 	l.quorumDevice()
 	if f.Report != nil && l.Quorate {

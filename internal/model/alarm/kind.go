@@ -30,6 +30,7 @@ const (
 	GuestUnmanaged  Code = "guest_unmanaged"
 	GuestDisabled   Code = "guest_disabled"
 	RecordBehind    Code = "record_behind"
+	BackupFailed    Code = "backup_failed"
 	RebootStopped   Code = "reboot_stopped"
 	Maintenance     Code = "maintenance"
 	Locked          Code = "locked"
@@ -117,6 +118,7 @@ var Kinds = []Kind{
 	{GuestUnmanaged, Warning, reminderDelay, lasting, "Add each guest with ccs --addvm NAME --activate, or shut it down.", "", ofCluster},
 	{GuestDisabled, Warning, reminderDelay, lasting, "Enable it to protect it, or disable it to shut it down.", "", ofReport},
 	{RecordBehind, Warning, defectDelay, transient, "Check the node's log, and the free space in /var/lib/cmand.", "", ofCluster},
+	{BackupFailed, Warning, IncidentDelay, lasting, "Fix the cause, and run systemctl start vm-backup on the node of each VM.", "journalctl -u vm-backup", ofCluster},
 	{RebootStopped, Warning, IncidentDelay, lasting, "No further node is rebooted until you repeat the request.", "", ofCluster},
 	{Maintenance, Warning, reminderDelay, lasting, "End it when the work is done.", "clusvcadm --maintenance off", ofCluster},
 	{Locked, Warning, reminderDelay, lasting, "Unlock it when the work is done. Fencing remains active.", "clusvcadm -u", ofCluster},

@@ -53,6 +53,9 @@ type Status struct {
 	Device *QuorumDevice `json:"quorum_device,omitempty"`
 	// Reboot is the latest rolling reboot, even if it has ended. It is nil if there was none, and without quorum.
 	Reboot *RebootPlan `json:"reboot,omitempty"`
+	// BackupDir and BackupLocal are the attributes backup and backup_local of <rm>.
+	BackupDir   string `json:"backup_dir,omitempty"`
+	BackupLocal bool   `json:"backup_local,omitempty"`
 	// KeptRecords lists the VMs that have a record but are not in cluster.conf, by service name. The value is the
 	// absent node that the VM would wait for if it were added, or 0. Only cmand's own validator sees this field.
 	KeptRecords map[string]NodeID `json:"-"`
@@ -223,6 +226,8 @@ type Service struct {
 	Mirrors []Mirror `json:"mirrors,omitempty"`
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`
+	// Backup is zero unless the cluster saves the VM.
+	Backup Backup `json:"backup,omitzero"`
 }
 
 // FaultRemedy announces that a node will be fenced, or a guest switched off there, if the fault of a service lasts.

@@ -52,11 +52,11 @@ func (r *reader) balance(rm *etree.Element) (b Balance) {
 	return b
 }
 
-// balanceOptOut reads the attribute balance of a VM.
-func (r *reader) balanceOptOut(e *etree.Element, vm *VM) {
-	takesPart := !vm.NoBalance
-	r.yes(e, "balance", &takesPart)
-	vm.NoBalance = !takesPart
+// optOut reads an attribute whose default is yes.
+func (r *reader) optOut(e *etree.Element, key string, out *bool) {
+	takesPart := !*out
+	r.yes(e, key, &takesPart)
+	*out = !takesPart
 }
 
 // ArrivesPaused reports whether migrate_options leave the guest paused after a migration.

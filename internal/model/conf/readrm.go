@@ -28,6 +28,11 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	r.flag(rm, "remember_state", &c.RememberState)
 	r.flag(rm, "start_guard", &c.StartGuard)
 	r.wholeSeconds(rm, "busy_timeout", &c.BusyTimeout)
+	r.flag(rm, "backup_local", &c.BackupLocal)
+	r.text(rm, "backup", &c.BackupDir)
+	if c.BackupDir != "" && c.BackupDir[0] != '/' {
+		r.warn(rm, "backup", "backup %q is not an absolute path; name a directory, or remove the attribute", c.BackupDir)
+	}
 	r.toggle(rm, consoleToggle, &c.OperatorConsole)
 	r.toggle(rm, drbdToggle, &c.ManageDRBD)
 	r.toggle(rm, guestShutdownToggle, &r.set.services["vm"].VM.Guest.StaysOff)
@@ -276,7 +281,8 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.yes(e, "no_kill", &vm.NoKill)
 	r.wholeSeconds(e, "fault_timeout", &vm.FaultTimeout)
 	r.convergence(e, &vm)
-	r.balanceOptOut(e, &vm)
+	r.optOut(e, "balance", &vm.NoBalance)
+	r.optOut(e, "backup", &vm.NoBackup)
 	r.guest(e, &vm.Guest)
 	r.transport(e, &vm.Memory)
 	vm.Memory.Direct = vm.Memory.Direct && !vm.Tunnelled

@@ -52,7 +52,7 @@ func (d *Document) summaries() []summary {
 		property{key: "fault_timeout", value: sec(c.FaultTimeout)}, property{key: "fault_fencing", value: bit(c.FaultFencing)},
 		property{key: "failback_delay", value: sec(c.FailbackDelay)},
 		property{key: "start_guard", value: bit(c.StartGuard)}, property{key: "busy_timeout", value: sec(c.BusyTimeout)}, consoleToggle.property(c.OperatorConsole),
-		drbdToggle.property(c.ManageDRBD),
+		drbdToggle.property(c.ManageDRBD), property{key: "backup", value: c.BackupDir}, property{key: "backup_local", value: bit(c.BackupLocal)},
 		property{key: "shutdown_policy", value: c.ShutdownPolicy}, property{key: "shutdown_timeout", value: c.shutdownTimeoutText()}))
 	for _, fd := range c.Domains {
 		var members []string
@@ -171,7 +171,7 @@ func (s Service) properties() []property {
 			property{key: "tunnelled", value: yes(vm.Tunnelled)}, property{key: "migration_mapping", value: vm.Mapping}, property{key: "use_virsh", value: vm.UseVirsh},
 			property{key: "status_program", hidden: vm.StatusProgram}, property{key: "hypervisor", value: vm.Hypervisor},
 			property{key: "hypervisor_uri", value: vm.HypervisorURI}, property{key: "migration_uri", value: vm.MigrationURI}, property{key: "no_kill", value: yes(vm.NoKill)},
-			property{key: "fault_timeout", value: sec(vm.FaultTimeout)}, property{key: "balance", value: yes(!vm.NoBalance)},
+			property{key: "fault_timeout", value: sec(vm.FaultTimeout)}, property{key: "balance", value: yes(!vm.NoBalance)}, property{key: "backup", value: yes(!vm.NoBackup)},
 			property{key: "start timeout", value: sec(vm.StartTimeout)}, property{key: "stop timeout", value: sec(vm.StopTimeout)},
 			property{key: "migrate timeout", value: vm.migrateTimeoutText()}, property{key: "migrate_auto_converge", value: yes(!vm.NoAutoConverge)},
 			property{key: "migrate_max_downtime", value: strconv.FormatInt(vm.DowntimeLimit().Milliseconds(), 10)},

@@ -77,6 +77,7 @@ var faults = map[alarm.Code]func(pair){
 	alarm.GuestUnmanaged:  func(p pair) { p.peer.Capacity.Unmanaged = []cluster.Guest{{Name: "x", Running: true}} },
 	alarm.GuestDisabled:   func(p pair) { p.vm.State, p.Report.RunningDisabled = cluster.Disabled, []string{"vm:a"} },
 	alarm.RecordBehind:    func(p pair) { p.vm.Record.Behind = cluster.NodeIDs{2} },
+	alarm.BackupFailed:    func(p pair) { p.vm.Backup.Failure = "on n1: a cause" },
 	alarm.RebootStopped: func(p pair) {
 		p.st.Reboot = &cluster.RebootPlan{State: cluster.PlanStopped, Nodes: []cluster.RebootNode{{ID: 2, Name: "n2", Step: cluster.RebootChecking}},
 			Incident: &cluster.Incident{Kind: cluster.IncidentStopped, Cause: "a hook has failed"}}

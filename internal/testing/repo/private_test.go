@@ -33,7 +33,7 @@ func TestBackupsArePrivate(t *testing.T) {
 		cmd := exec.Command("sh", "-ec", `umask 022; mkdir -p $0/2026-12-01-020000; contrib/backup/vm-backup web $0 >&2
 ls $0/current/vda.* >&2; find $0 -mindepth 1 ! -type l -perm /077`, dir+"/backup")
 		var stderr strings.Builder
-		cmd.Env, cmd.Stderr = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "TYPE="+kind, "JOB="+dir+"/job", "VM_BACKUP_SCRATCH="+dir), &stderr
+		cmd.Env, cmd.Stderr = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "TYPE="+kind, "JOB="+dir+"/job", "VM_BACKUP_SCRATCH="+dir, "VM_BACKUP_LOCAL=1"), &stderr
 		if open, err := cmd.Output(); err != nil || len(open) > 0 {
 			t.Errorf("a disk of type %s: %v: %s\nOther users have access to:\n%s", kind, err, &stderr, open)
 		}
@@ -56,5 +56,17 @@ func TestManualOpensNothingToLocalUsers(t *testing.T) {
 				t.Errorf("%s has %q; want %s", page, command, rule.private)
 			}
 		}
+	}
+}
+
+func TestBackupRefusesTheSystemDisk(t *testing.T) {
+	const dir = "/var/fangnetz-test-backup"
+	out, err := exec.Command("contrib/backup/vm-backup", "web", dir+"/web").CombinedOutput()
+	if _, missing := os.Stat(dir); err == nil || missing == nil || !strings.Contains(string(out), "is on the system disk") {
+		os.RemoveAll(dir)
+		t.Errorf("%v, and the directory: %v:\n%s", err, missing, out)
+	}
+	if out, err := exec.Command("contrib/backup/vm-backup", "--check", "/dev/shm/web").CombinedOutput(); err != nil {
+		t.Errorf("another file system: %v:\n%s", err, out)
 	}
 }
