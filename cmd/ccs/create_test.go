@@ -201,3 +201,33 @@ func TestJoinNodeCanBeRepeatedAfterEachStep(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinedNodeGetsTheHooks(t *testing.T) {
+	r := newPair(t)
+	files := map[string]os.FileMode{"alert.d/incident/page": 0o700, "alert.d/a b": 0o755, "upgrade.d/apt": 0o750, "cman-notify.d/old": 0o755}
+	write := func(path, text string, mode os.FileMode) {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), mode), os.Chmod(path, mode)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, mode := range files {
+		write("n1/"+name, "\x00\xff"+name, mode)
+	}
+	write("n3/alert.d/a b", "\x00\xffalert.d/a b", 0o755)
+	write("n1/upgrade.d/own", "of n1", 0o755)
+	write("n3/upgrade.d/own", "of n3", 0o755)
+	if err := os.Symlink("/missing", "n1/alert.d/link"); err != nil {
+		t.Fatal(err)
+	}
+	r.want(0, "--prefer web n1")
+	status, stdout, stderr := r.ccs(t.Context(), joinThird)
+	warned := strings.Count(stderr, "keeps its own") == 1 && strings.Contains(stderr, "n3/upgrade.d/own, which differs") && strings.Contains(stderr, "n3/alert.d/link")
+	if status != 0 || !warned || strings.Contains(stdout, "no failover domain") || content("n3/upgrade.d/own") != "of n3" {
+		t.Errorf("exit status %d, and n3's own hook is %q:\n%s%s", status, content("n3/upgrade.d/own"), stdout, stderr)
+	}
+	for name, mode := range files {
+		if info, err := os.Stat("n3/" + name); err != nil || info.Mode() != mode || content("n3/"+name) != content("n1/"+name) {
+			t.Errorf("n3 has %s as %v, %v; want a copy with the mode %v", name, info, err, mode)
+		}
+	}
+}

@@ -99,10 +99,11 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	lists := func(d conf.FailoverDomain) bool {
 		return slices.ContainsFunc(d.Members, func(m conf.DomainMember) bool { return m.Node == n.Name })
 	}
-	if len(l.config.Domains) > 0 && !slices.ContainsFunc(l.config.Domains, lists) {
+	isGroup := func(d conf.FailoverDomain) bool { return d.Restricted || len(d.Members) > 1 } // not one of --prefer
+	if slices.ContainsFunc(l.config.Domains, isGroup) && !slices.ContainsFunc(l.config.Domains, lists) {
 		c.println("It is in no failover domain; add it with ccs --addfailoverdomainnode.")
 	}
-	return c.confirmWatchdogs(ctx, p)
+	return errors.Join(c.inherit(ctx, l.shellHost, p.hosts[n.Name], l.config), c.confirmWatchdogs(ctx, p))
 }
 
 // withNode returns the configuration with a node, or nil if the active one lists it.

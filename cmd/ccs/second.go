@@ -69,11 +69,11 @@ func (c *command) joinSecond(ctx context.Context, text []byte, config *conf.Conf
 	}
 	_, release := holdSignals(ctx)
 	defer release()
-	return c.formPair(context.WithoutCancel(ctx), p, w, string(next))
+	return c.formPair(context.WithoutCancel(ctx), p, w, string(next), config)
 }
 
 // formPair installs the configuration of a pair on its nodes, of which the first has run alone, and starts them.
-func (c *command) formPair(ctx context.Context, p *preflight, w witnessPlan, text string) error {
+func (c *command) formPair(ctx context.Context, p *preflight, w witnessPlan, text string, old *conf.Config) error {
 	first, second := p.names[0], p.names[1]
 	if err := w.create(ctx); err != nil {
 		return err
@@ -102,8 +102,9 @@ func (c *command) formPair(ctx context.Context, p *preflight, w witnessPlan, tex
 		return errors.Join(err, c.stopNodes(ctx, p, p.names), errors.New("run ccs --startall when the cause is fixed"))
 	}
 	c.println("%s has joined the cluster.", second)
+	copyErr := c.inherit(ctx, p.hosts[first], p.hosts[second], old)
 	if err := p.awaitVote(ctx, w.Path); err != nil {
-		return err
+		return errors.Join(copyErr, err)
 	}
-	return c.confirmWatchdogs(ctx, p)
+	return errors.Join(copyErr, c.confirmWatchdogs(ctx, p))
 }
