@@ -61,6 +61,8 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		previousReleaseEntry("container rollback", "", "rollback.md"),
 		stockEntry("container running guests", "bookworm", "-containers -watchdog -volumes=witness,web,db "+documents+"writer.md "+documents+"running.md"),
 		stockEntry("container pacemaker", "bookworm", "-containers -watchdog -watchdog-timeout=5s -volumes=witness,web,spare,sbd "+documents+"writer.md "+documents+"pacemaker.md"),
+		stockEntry("container month", "bookworm", "-containers -watchdog -hosts=3 -volumes=witness,db,spare,backup "+documents+"writer.md "+
+			documents+"monthhosts.md "+documents+"monthbackup.md "+documents+"monthjoin.md"),
 		manualEntry("container production", "production.md"),
 		manualEntry("container tasks", "tasks.md"),
 		inRotation(stockEntry("vm tutorial trixie", "trixie", tutorial)),
