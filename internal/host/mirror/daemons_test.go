@@ -131,6 +131,9 @@ func (s site) awaitRepair() {
 	s.play(mendHosts)
 	for deadline := time.Now().Add(15 * time.Minute); !s.inOrder() && time.Now().Before(deadline); time.Sleep(5 * time.Second) {
 		s.play("0 up 1; 0 up 2")
+		if s.status(1).Service("vm:web").State == cluster.Disabled { // by stop-web
+			s.play("0 start-web 1")
+		}
 	}
 	if !s.inOrder() {
 		wantRepaired(s.DRBD, s.VMs...)
