@@ -58,7 +58,7 @@ var situations = map[string][]string{
 
 // inEachSituation runs checks for each file and situation, each on a new cluster. The regular tier runs every seventh,
 // so that each check still meets three of the 21 combinations.
-func inEachSituation(t *testing.T, checks func(*conf.Config) []func(forecastSite)) {
+func inEachSituation(t *testing.T, oneIn int, checks func(*conf.Config) []func(forecastSite)) {
 	files, combination := setupFiles(), 0
 	for _, file := range slices.Sorted(maps.Keys(files)) {
 		for _, situation := range slices.Sorted(maps.Keys(situations)) {
@@ -69,7 +69,7 @@ func inEachSituation(t *testing.T, checks func(*conf.Config) []func(forecastSite
 			t.Run(file+"/"+situation, func(t *testing.T) {
 				site := func() forecastSite { return newSetupSite(t, files[file], situations[situation]) }
 				for i, check := range checks(site().Manager().Conf()) {
-					if (i+combination)%prereq.ByTier(7, 1) == 0 {
+					if (i+combination)%oneIn == 0 {
 						check(site())
 					}
 				}
@@ -156,7 +156,7 @@ func TestPreviewIsWhatHappens(t *testing.T) {
 				t.Errorf("the verb %s is not covered; add it to `preparations`", v.Verb)
 			}
 		}
-		inEachSituation(t, func(c *conf.Config) (checks []func(forecastSite)) {
+		inEachSituation(t, prereq.ByTier(7, 1), func(c *conf.Config) (checks []func(forecastSite)) {
 			for _, v := range cluster.Verbs {
 				for _, r := range requestsOf(v, c) {
 					r.Verb, r.From, r.ID = v.Verb, 1, "preview"
@@ -170,7 +170,7 @@ func TestPreviewIsWhatHappens(t *testing.T) {
 	})
 	t.Run("updates", func(t *testing.T) {
 		edits, said := editsOfEachAttribute(t), ""
-		inEachSituation(t, func(*conf.Config) (checks []func(forecastSite)) {
+		inEachSituation(t, prereq.ByTier(7, 1), func(*conf.Config) (checks []func(forecastSite)) {
 			for _, name := range slices.Sorted(maps.Keys(edits)) {
 				checks = append(checks, func(s forecastSite) { said += fmt.Sprint(s.compareUpdate(name, edits[name])) })
 			}
