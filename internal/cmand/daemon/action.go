@@ -19,9 +19,6 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	case local.Send:
 		d.send(ctx, e.Data)
 	case local.Applied:
-		if b, ok := e.Event.(rgmanager.BackupReported); ok && b.Inner && b.Failure == "" {
-			break // the hold of this VM or the next one updates the status
-		}
 		d.hardStops.noteEvent(e.Event)
 		d.rescanGrown(ctx, e.Event)
 		d.followFault(ctx, e.Event)
