@@ -68,8 +68,6 @@ func (a *auditor) auditFor(ctx context.Context, q auditQuestion) answer {
 	reply := answer{ID: q.ID}
 	var err error
 	switch {
-	case a.host == nil:
-		err = errNoRunner
 	case q.Refresh:
 		wait.Wake(a.routesDue)
 		a.auditFencing(ctx, true)

@@ -30,9 +30,6 @@ type PeerDialer func(ctx context.Context, vm *conf.VM, node string) (net.Conn, e
 
 func (dial PeerDialer) client(vm *conf.VM, node string) *wire.Client {
 	return wire.Over(func(ctx context.Context) (net.Conn, error) {
-		if dial == nil {
-			return nil, errors.New("this cmand cannot reach other nodes")
-		}
 		return dial(ctx, vm, node)
 	})
 }
@@ -168,9 +165,6 @@ func (c *consoles) connectConsole(ctx context.Context, r consoleRoute, reason st
 	if r.owner != c.self {
 		stream, err := c.dialPeer.client(r.vm, r.ownerName).Console(ctx, wire.ConsoleRequest{Service: r.service, For: r.user})
 		return cluster.Display{ReadWriteCloser: stream}, peerError(err)
-	}
-	if c.openDisplay == nil {
-		return cluster.Display{}, errNoHypervisor
 	}
 	display, err := c.openDisplay(ctx, strings.TrimPrefix(r.service, "vm:"))
 	if err != nil {

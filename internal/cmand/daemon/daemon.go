@@ -135,7 +135,8 @@ type Watchdog interface {
 	Kill(vms []string) ([]int, error)
 }
 
-// Options holds the paths and drivers of a Daemon.
+// Options holds the paths and drivers of a Daemon. Every driver is required, unless its comment says that it can be
+// nil.
 type Options struct {
 	Damage *damage.Reports // if nil, this node reports none
 
@@ -147,27 +148,26 @@ type Options struct {
 	Channel    Channel
 	Fencer     Fencer
 	Hypervisor Hypervisor
-	Services   Services         // if nil, <service>s are listed but cannot start
+	Services   Services
 	Reset      func(why string) // see Executor.Reset
-	Watchdog   Watchdog         // may be nil
+	Watchdog   Watchdog         // nil in a single-node cluster
 	// Storage supervises DLM, shared volume groups and GFS2. If it is nil, they are not used.
 	Storage *storage.Supervisor
 	// SetDisarmed disarms the watchdog for maintenance mode, or arms it again. It records the setting in a
-	// file, from which a restarted cmand sets Self.Disarmed. It may be nil.
+	// file, from which a restarted cmand sets Self.Disarmed. It is nil without a Watchdog.
 	SetDisarmed func(disarmed bool) error
 	// Reconfigure is called when a new configuration becomes active on this node, or when an administrator
 	// sets the expected votes. If `expected` is 0, the votes of c apply.
 	Reconfigure func(ctx context.Context, c *conf.Config, expected int) error
-	// Validate checks a new configuration on this host. If it is nil, only package conf checks it.
+	// Validate checks a new configuration on this host.
 	Validate Validator
 	// Objections returns the reasons why this host cannot accept a new cluster.conf, such as changes that
 	// the running corosync cannot apply, or services that could not start again. Every member is asked
-	// before any of them activates the file. Objections may be nil.
+	// before any of them activates the file.
 	Objections func(ctx context.Context, next *conf.Document) []string
-	// Quorum reads and changes corosync's votes. If it is nil, the displayed votes are computed from
-	// cluster.conf.
+	// Quorum reads and changes corosync's votes.
 	Quorum Quorum
-	// Ring reports which nodes are reachable while no membership forms. It may be nil.
+	// Ring reports which nodes are reachable while no membership forms. It is nil in a single-node cluster.
 	Ring Ring
 	// EpochStore stores the latest epoch (the sequence number of a quorum) on the quorum disk. It is used
 	// only while cluster.conf has a quorum disk.
@@ -175,52 +175,49 @@ type Options struct {
 	// SetOutdated tells the quorum device whether this node is waiting for an absent node that may have
 	// newer cluster state, and so must give up the device's vote. It does not block.
 	SetOutdated func(outdated bool)
-	// SetRank tells the quorum disk this node's rank in a split, and Manager.SoleIn and PeerDown. It does not block, and
-	// may be nil.
+	// SetRank tells the quorum disk this node's rank in a split, and Manager.SoleIn and PeerDown. It does not block.
 	SetRank func(rank cluster.SplitRank, soleIn uint64, peerDown bool)
-	// EndClaim tells the quorum disk that a node is off, and reports whether it waited for that node. It may be nil.
+	// EndClaim tells the quorum disk that a node is off, and reports whether it waited for that node.
 	EndClaim func(context.Context, cluster.NodeID) bool
-	// Keep carries out a local.Keep. It does not block, and may be nil.
+	// Keep carries out a local.Keep. It does not block, and is nil without a Watchdog.
 	Keep func(until time.Time)
-	// Witness is used only while cluster.conf has a witness. It may be nil.
+	// Witness is used only while cluster.conf has a witness.
 	Witness Witness
-	// Device returns the status of the quorum device, or nil if there is none. It may be nil.
+	// Device returns the status of the quorum device, or nil if there is none.
 	Device func(ctx context.Context) *cluster.QuorumDevice
-	// Keyring stores the corosync key. It may be nil.
+	// Keyring stores the corosync key. It is nil in a single-node cluster.
 	Keyring Keyring
-	// FenceRunner runs fence agents for fence_node and fence_check. If it is nil, both are refused.
+	// FenceRunner runs fence agents for fence_node and fence_check.
 	FenceRunner FenceRunner
 	// Logins are those of the FenceRunner, which the members share. It may be nil.
 	Logins *fence.Logins
-	// Audit tests BMCs and migration paths. It may be nil, and needs FenceRunner.
+	// Audit tests BMCs and migration paths.
 	Audit AuditHost
-	// WatchdogKills returns the VMs that the watchdog process has killed since the previous call. It may be nil.
+	// WatchdogKills returns the VMs that the watchdog process has killed since the previous call.
 	WatchdogKills func() []watchdog.Kill
-	// Inquirer asks about an absent node before its startup fencing. It may be nil.
+	// Inquirer asks about an absent node before its startup fencing.
 	Inquirer Inquirer
 	Blocks   func(ctx context.Context, node string, exceptManaged bool) bool // see Executor.Blocks
-	// Examine runs the checks of cmand doctor on this host, in a separate process. If it is nil, the request
-	// is refused.
+	// Examine runs the checks of cmand doctor on this host, in a separate process.
 	Examine func(ctx context.Context) (cluster.Examination, error)
-	// Baseline returns the findings of cmand doctor for which libvirt compares the nodes. It may be nil.
+	// Baseline returns the findings of cmand doctor for which libvirt compares the nodes.
 	Baseline func(context.Context, []cluster.Examination) []cluster.Finding
-	// Prober checks whether this node can run its VMs. If it is nil, no problems are reported.
+	// Prober checks whether this node can run its VMs.
 	Prober health.Prober
 	// HostTargets are the objects that Prober checks for all VMs, such as libvirtd and the system disk.
 	HostTargets []readiness.Target
-	// Sizer measures this node and its VMs. If it is nil, their sizes stay unknown.
+	// Sizer measures this node and its VMs.
 	Sizer Sizer
-	// CPUMeter supplies the samples for balancing. If it is nil, this node takes no part in that.
+	// CPUMeter supplies the samples for balancing.
 	CPUMeter CPUMeter
-	// Observer measures the load, takes screenshots and reads addresses. If it is nil, they are refused.
+	// Observer measures the load, takes screenshots and reads addresses.
 	Observer Observer
-	// OpenDisplay connects to the display of a VM on this node. If it is nil, consoles are refused.
+	// OpenDisplay connects to the display of a VM on this node.
 	OpenDisplay func(ctx context.Context, name string) (cluster.Display, error)
-	// DialPeer may be nil.
-	DialPeer PeerDialer
-	// Persister defines a VM in libvirt before it is released. If it is nil, a running VM cannot be released.
+	DialPeer    PeerDialer
+	// Persister defines a VM in libvirt before it is released.
 	Persister Persister
-	// DiskMover checks disk moves. If it is nil, they are refused.
+	// DiskMover checks disk moves.
 	DiskMover DiskMover
 	// Mirrors manages DRBD resources. New sets its Cluster. If it is nil, drbd="manage" has no effect.
 	Mirrors *mirror.Keeper
@@ -228,17 +225,19 @@ type Options struct {
 	StartGuard *startguard.Guard
 	// LibvirtStatus is the directory in which libvirt describes its running domains. It may be empty.
 	LibvirtStatus string
-	// KeptLocks is hypervisor.Host.KeptLocks, Multipaths is storage.Multipaths, and Links is netlink.Read. All may be nil.
+	// KeptLocks is hypervisor.Host.KeptLocks, Multipaths is storage.Multipaths, and Links is netlink.Read.
 	KeptLocks  func(ctx context.Context, vm string) error
 	Multipaths func(context.Context) ([]storage.Multipath, error)
 	Links      func() (netlink.Links, error)
-	// Rebooter runs the upgrade hooks and reboots this host. If it is nil, a rolling reboot stops at this node.
+	// Rebooter runs the upgrade hooks and reboots this host.
 	Rebooter Rebooter
-	// ReadHookLog returns the end of the output of the upgrade hooks. It may be nil.
+	// ReadHookLog returns the end of the output of the upgrade hooks.
 	ReadHookLog func() (string, error)
-	// Override opens the pipe of fence_ack_manual; see OpenPipe. If it is nil, there is no pipe.
+	// Override opens the pipe of fence_ack_manual; see OpenPipe.
 	Override func(path string) (Pipe, error)
-	Log      *slog.Logger
+	// RemovePipe removes such a pipe that an earlier cmand has left.
+	RemovePipe func(path string) error
+	Log        *slog.Logger
 }
 
 // Daemon is one node's cmand without its drivers. It implements wire.Backend.
@@ -358,9 +357,7 @@ func New(o Options, config string) *Daemon {
 	if o.Mirrors != nil {
 		o.Mirrors.Cluster = &mirrorLink{d: d}
 	}
-	if o.Sizer != nil {
-		d.executor.meter = &meter{Sizer: o.Sizer}
-	}
+	d.executor.meter = &meter{Sizer: o.Sizer}
 	return d
 }
 
@@ -437,9 +434,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })
 		d.wg.Go(func() { d.pauseDLM(inner) })
 	}
-	if d.o.Override != nil {
-		d.wg.Go(func() { d.override(inner, d.o.Override, d.Watch) })
-	}
+	d.wg.Go(func() { d.override(inner, d.o.Override, d.o.RemovePipe, d.Watch) })
 	d.keepConfig(&d.files)
 	err := d.loop(inner)
 	d.ended = time.Now()
@@ -507,7 +502,7 @@ func (d *Daemon) stopServices(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var wg sync.WaitGroup
-	for _, name := range d.executor.services() {
+	for _, name := range d.o.Services.Running() {
 		wg.Go(func() {
 			if err := d.o.Services.Stop(ctx, name, true); err != nil {
 				d.log.Error("cannot stop service", "service", name, "err", err)

@@ -80,17 +80,12 @@ func (o *observer) answerAddresses(ctx context.Context, q vmQuestion) {
 
 func (o *observer) readAddresses(ctx context.Context, service string) answer {
 	return o.askLibvirt(ctx, observeTime, func(ctx context.Context) (a answer, err error) {
-		if o.host == nil {
-			return a, errNoHypervisor
-		}
 		a.Addresses, err = o.host.Addresses(ctx, strings.TrimPrefix(service, "vm:"))
 		return a, err
 	})
 }
 
 const notRunningVM = "it is not a running VM of the cluster"
-
-var errNoHypervisor = errors.New("the node has no hypervisor")
 
 // vmOwner returns the owner of a vm: service, or 0 if it has none or the name is not that of a VM.
 func (l *link) vmOwner(ctx context.Context, service string) (owner cluster.NodeID, err error) {

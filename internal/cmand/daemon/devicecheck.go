@@ -111,9 +111,6 @@ func (f *fenceCommands) checkDevicesFor(ctx context.Context, q deviceCheckQuesti
 // runDeviceCheck runs the given fence device queries. Unless `force` is set, it refuses while other queries are
 // running on this node.
 func (f *fenceCommands) runDeviceCheck(force bool, queries func()) error {
-	if f.runner == nil {
-		return errNoRunner
-	}
 	if f.checkingDevices.CompareAndSwap(false, true) {
 		defer f.checkingDevices.Store(false)
 	} else if !force {

@@ -27,9 +27,6 @@ type EpochStore interface {
 const epochTimeout = 2 * time.Second
 
 func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgmanager.Event {
-	if x.EpochStore == nil {
-		return nil
-	}
 	stamp, err := x.EpochStore.Epoch(ctx)
 	if err == nil || a.WithoutVote && errors.Is(err, cluster.ErrNoVote) {
 		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed, Serial: stamp.Serial}
@@ -48,7 +45,7 @@ func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgm
 // A failure only delays the acknowledgement of requests. Nodes that need the disk's vote lose that vote
 // unless a later disk heartbeat succeeds.
 func (x *Executor) StoreDiskEpoch(ctx context.Context, a local.Persist) {
-	if !a.QuorumDisk || a.Latest() == 0 || x.EpochStore == nil {
+	if !a.QuorumDisk || a.Latest() == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, epochTimeout)

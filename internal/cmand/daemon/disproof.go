@@ -24,7 +24,7 @@ func stillWrites(ctx context.Context, w Witness, c *conf.Config) bool {
 		return false
 	}
 	end := time.Now().Add(c.QuorumDisk.Timeout + c.QuorumDisk.Interval + pulseMargin)
-	for pulse := pulseOf(ctx, w); pulse.Beats; pulse = pulseOf(ctx, w) {
+	for pulse := w.Pulse(ctx); pulse.Beats; pulse = w.Pulse(ctx) {
 		if wait.Sleep(ctx, deviceInterval) != nil || time.Now().After(end.Add(pulse.Lag)) {
 			return true
 		}

@@ -23,17 +23,14 @@ var errExamining = errors.New("cmand doctor is already running on that node")
 // examiner serves cmand doctor.
 type examiner struct {
 	*healthChecks
-	examineHost func(context.Context) (cluster.Examination, error)             // if nil, requests are refused
-	baseline    func(context.Context, []cluster.Examination) []cluster.Finding // may be nil
+	examineHost func(context.Context) (cluster.Examination, error)
+	baseline    func(context.Context, []cluster.Examination) []cluster.Finding
 	examining   atomic.Bool
 }
 
 // Examine runs the checks of cmand doctor on all members in parallel.
 func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	all := wire.ExamineAnswer{Nodes: []cluster.Examination{}}
-	if e.examineHost == nil {
-		return all, errNoRunner
-	}
 	var c *conf.Config
 	var members cluster.NodeIDs
 	if !e.query(ctx, func() { c, members = e.conf(), e.core.View().Members }) {
@@ -71,7 +68,7 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 			all.Silent = append(all.Silent, wire.NodeProblem{Node: n.Name, Problem: answers[i].Problem})
 		}
 	}
-	if e.baseline != nil && len(all.Nodes) > 1 {
+	if len(all.Nodes) > 1 {
 		// The answer has no list for findings about the whole cluster. They name no node.
 		all.Nodes[0].Findings = append(all.Nodes[0].Findings, e.baseline(ctx, all.Nodes)...)
 	}
@@ -87,9 +84,6 @@ func (e *examiner) examineFor(ctx context.Context, q question) {
 
 // examine runs the checks on this node. It refuses while an earlier run is in progress.
 func (e *examiner) examine(ctx context.Context) answer {
-	if e.examineHost == nil {
-		return answer{Problem: errNoRunner.Error()}
-	}
 	if !e.examining.CompareAndSwap(false, true) {
 		return answer{Problem: errExamining.Error()}
 	}

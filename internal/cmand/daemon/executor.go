@@ -19,26 +19,27 @@ import (
 )
 
 // Executor runs the core's tasks with the drivers, except for the tasks that write state files. It is safe
-// for concurrent use, and holds no state of its own.
+// for concurrent use, and holds no state of its own. Its drivers are required, except for Network. The simulation
+// leaves out the unexported fields.
 type Executor struct {
 	Fencer   Fencer
-	Network  Network  // nil in a single-node cluster
-	Inquirer Inquirer // if nil, nothing is found out about absent nodes
-	// Blocks is drbd.Blocks. It may be nil.
+	Network  Network // nil in a single-node cluster
+	Inquirer Inquirer
+	// Blocks is drbd.Blocks.
 	Blocks       func(ctx context.Context, node string, exceptManaged bool) bool
 	EpochStore   EpochStore
-	Witness      Witness // if nil, fence_watchdog always needs its full time
+	Witness      Witness
 	Hypervisor   Hypervisor
-	Services     Services         // if nil, <service>s cannot start
-	Reset        func(why string) // resets this host, and returns only if that fails; may be nil
+	Services     Services
+	Reset        func(why string) // resets this host, and returns only if that fails
 	Records      *vmrecord.Store
 	Cipher       vmrecord.Cipher
-	RecordStored func(service string)                       // called after a VM's record has been written to disk
-	Kept         func(svc *conf.Service) (string, int64)    // a VM definition from release 0.2.0; see vmrecord.Keeper.Legacy
-	Progress     func(cluster.Migration)                    // called frequently during a migration
-	Log          func(text string, args ...any)             // logs routine messages
-	Warn         func(text string, args ...any)             // logs problems
-	Health       Health                                     // if nil, storage is not probed
+	RecordStored func(service string)                    // called after a VM's record has been written to disk
+	Kept         func(svc *conf.Service) (string, int64) // a VM definition from release 0.2.0; see vmrecord.Keeper.Legacy
+	Progress     func(cluster.Migration)                 // called frequently during a migration
+	Log          func(text string, args ...any)          // logs routine messages
+	Warn         func(text string, args ...any)          // logs problems
+	Health       Health
 	DiskProgress func(service string, percent int)          // called frequently during the copy of a disk
 	guard        *startGuard                                // if nil, the disks of other VMs are not checked
 	moves        *diskMoves                                 // if nil, the members are not asked before a disk move pauses its guest
@@ -92,9 +93,6 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	case rgmanager.Migrate:
 		return x.migrate(ctx, a, t.Conf)
 	case rgmanager.Convalesce:
-		if x.Services == nil {
-			return done(errNoAgents(a.Service))
-		}
 		return ended(x.Services.Convalesce(ctx, t.Text, a.Service), a.Service, "start")
 	case rgmanager.Fence:
 		return x.fence(ctx, a, t.Conf)
@@ -111,7 +109,7 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	case local.Compute:
 		return a.Do()
 	case rgmanager.Evict:
-		if a.Reset && x.Reset != nil {
+		if a.Reset {
 			x.Reset("fault_fencing: this node can neither run nor stop a service")
 		}
 		if err := x.Fencer.Evict(ctx, a.Victim); err != nil {
@@ -232,29 +230,17 @@ func (x *Executor) queriedVMs(ctx context.Context, a rgmanager.Find, c *conf.Con
 	return vms, x.askEach(ctx, queried, vms)
 }
 
-// services returns the full names of the <service>s that may have resources running on this node.
-func (x *Executor) services() []string {
-	if x.Services == nil {
-		return nil
-	}
-	return x.Services.Running()
-}
-
 // isResourceGroup reports whether a Find asks for a <service> rather than a <vm>.
 func isResourceGroup(q rgmanager.FindQuery) bool { return !strings.HasPrefix(q.Service, "vm:") }
 
 // probe reports which services run on this node. It returns nil if it cannot tell.
 func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) rgmanager.Event {
-	if x.Health != nil {
-		x.Health.AwaitFirst(ctx)
-	}
+	x.Health.AwaitFirst(ctx)
 	// First stop the resources that were started outside the cluster. This must precede the listing of the
 	// VMs, because one of the resources may be libvirtd.
-	if x.Services != nil {
-		if err := x.Services.Settle(ctx, t.Text); err != nil {
-			x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
-			return nil
-		}
+	if err := x.Services.Settle(ctx, t.Text); err != nil {
+		x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
+		return nil
 	}
 	vms, reportErr := x.listVMs(ctx, t.Conf)
 	err := reportErr
@@ -264,11 +250,11 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	if err != nil {
 		x.Warn("cannot determine which VMs run on this node; it receives no VMs until libvirtd answers", "err", err)
 		if a.VMsOptional && ctx.Err() == nil {
-			return rgmanager.Probed{Op: a.Op, Running: slices.Sorted(slices.Values(x.services())), VMsUnknown: true, OffVMs: x.offVMs(ctx, a, t.Conf)}
+			return rgmanager.Probed{Op: a.Op, Running: slices.Sorted(slices.Values(x.Services.Running())), VMsUnknown: true, OffVMs: x.offVMs(ctx, a, t.Conf)}
 		}
 		return nil
 	}
-	ev := rgmanager.Probed{Op: a.Op, Running: x.services()}
+	ev := rgmanager.Probed{Op: a.Op, Running: x.Services.Running()}
 	for i := range t.Conf.Services {
 		svc := &t.Conf.Services[i]
 		if svc.VM == nil {
@@ -301,7 +287,7 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 
 // poll lists the running <service>s, and reads the state of the VM a.Machine, or of all VMs if that is empty.
 func (x *Executor) poll(ctx context.Context, a local.Poll, c *conf.Config) rgmanager.Event {
-	seen := local.Polled{Services: x.services()}
+	seen := local.Polled{Services: x.Services.Running()}
 	if a.VM == "" {
 		seen.VMs, seen.Err = x.listVMs(ctx, c)
 	} else if m, found, err := x.Hypervisor.VM(ctx, a.VM); found {
@@ -328,7 +314,7 @@ func (x *Executor) poll(ctx context.Context, a local.Poll, c *conf.Config) rgman
 func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rgmanager.Event {
 	c := t.Conf
 	var unsettled error
-	if x.Services != nil && slices.ContainsFunc(a.Services, isResourceGroup) {
+	if slices.ContainsFunc(a.Services, isResourceGroup) {
 		unsettled = x.Services.Settle(ctx, t.Text) // a newly added service may run here until its initial stop ends
 	}
 	uses := x.deviceUses(ctx, a, t.Text)
@@ -354,7 +340,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 			seen.Error = unsettled.Error()
 		case svc.VM == nil:
 			seen.DeviceUses = uses[q.Service]
-			if slices.Contains(x.services(), q.Service) {
+			if slices.Contains(x.Services.Running(), q.Service) {
 				if seen.Running = x.Services.Whole(q.Service); !seen.Running {
 					seen.Error = "some of its resources may still be running"
 				}
@@ -389,21 +375,16 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 
 // deviceUses returns what uses the file systems of the queried <service>s that do not run on this node.
 func (x *Executor) deviceUses(ctx context.Context, a rgmanager.Find, text string) map[string][]cluster.DeviceUse {
-	services, running := map[string]cluster.Orders{}, x.services()
+	services, running := map[string]cluster.Orders{}, x.Services.Running()
 	for _, q := range a.Services {
 		if isResourceGroup(q) && !slices.Contains(running, q.Service) {
 			services[q.Service] = cluster.Orders{Devices: q.Devices}
 		}
 	}
-	if x.Services == nil || len(services) == 0 {
+	if len(services) == 0 {
 		return nil
 	}
 	return x.Services.DeviceUses(ctx, text, services)
-}
-
-// errNoAgents returns the error for a <service> on a node that cannot run resource agents.
-func errNoAgents(name string) error {
-	return fmt.Errorf("cannot run %s: this node has no resource runner", name)
 }
 
 // errRemoved is the error for a service that a new configuration has just removed.
@@ -415,8 +396,6 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 	switch {
 	case svc == nil:
 		return errRemoved
-	case svc.VM == nil && x.Services == nil:
-		return errNoAgents(svc.FullName())
 	case svc.VM == nil:
 		return x.Services.Start(cluster.WithOrders(ctx, cluster.Orders{Devices: a.Devices, Sizes: a.Sizes, InPlace: a.InPlace}), t.Text, svc.FullName())
 	case a.Awaits:
@@ -438,8 +417,6 @@ func (x *Executor) stop(ctx context.Context, svc *conf.Service, hard bool) error
 	switch {
 	case svc == nil:
 		return errRemoved
-	case svc.VM == nil && x.Services == nil:
-		return nil // Executor.start cannot have started the service
 	case svc.VM == nil:
 		return x.Services.Stop(ctx, svc.FullName(), hard)
 	case hard:
@@ -473,13 +450,10 @@ func (x *Executor) check(ctx context.Context, a local.Check, t *local.Task) rgma
 	}
 	var health cluster.Health
 	var err error
-	switch {
-	case svc.VM != nil:
+	if svc.VM != nil {
 		health, err = x.checkVM(ctx, a, *svc)
 		health.ByGuest = !health.OK && !health.ProgramFailed && x.staysOff(ctx, svc)
-	case x.Services == nil:
-		err = errNoAgents(svc.FullName())
-	default:
+	} else {
 		health, err = x.Services.Check(ctx, t.Text, a.Service)
 	}
 	return local.Checked{Health: health, Err: err}

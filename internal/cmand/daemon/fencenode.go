@@ -36,9 +36,9 @@ type FenceRunner interface {
 // fenceCommands serves fence_node, fence_check and fence_ack_manual.
 type fenceCommands struct {
 	*link
-	runner          FenceRunner                                // if nil, fence_node and fence_check are refused
-	inquirer        Inquirer                                   // may be nil
-	witness         Witness                                    // may be nil
+	runner          FenceRunner
+	inquirer        Inquirer
+	witness         Witness
 	checked         func(context.Context)                      // called after all members have queried the devices
 	endClaim        func(context.Context, cluster.NodeID) bool // see Options.EndClaim
 	checkingDevices atomic.Bool                                // whether fence_check is querying the devices from this node
@@ -54,11 +54,8 @@ const byFenceNode = " (fence_node)"
 // independently.
 func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.FenceAnswer, error) {
 	c, node, err := f.node(ctx, q.Node)
-	switch {
-	case err != nil:
+	if err != nil {
 		return wire.FenceAnswer{}, err
-	case f.runner == nil:
-		return wire.FenceAnswer{}, errNoRunner
 	}
 	var incarnation uint64 // identifies the victim's cmand process before the agent runs
 	if !f.query(ctx, func() {
@@ -183,7 +180,7 @@ func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) e
 	if err := f.checkOff(ctx, c, node); err != nil {
 		return err
 	}
-	if f.endClaim != nil && !f.quorate(ctx) && f.endClaim(ctx, node.ID) {
+	if !f.quorate(ctx) && f.endClaim(ctx, node.ID) {
 		f.log.Warn("an administrator has confirmed that the holder of the quorum disk is off", "node", node.Name, "by", by)
 		for end := time.Now().Add(claimTime); !f.quorate(ctx) && time.Now().Before(end) && ctx.Err() == nil; {
 			time.Sleep(deviceInterval)

@@ -239,11 +239,6 @@ func TestFenceNodeThatHangsIsLeftAlone(t *testing.T) {
 
 func TestFenceNodeRefusals(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
-		_, err := c.Node(1).Fence(t.Context(), wire.FenceRequest{Node: "node2", Action: wire.FenceOff})
-		_, err2 := c.Node(1).CheckFenceDevices(t.Context(), wire.FenceDeviceCheck{})
-		if unsupported := (&wire.Refusal{Code: wire.Unsupported}); !errors.Is(err, unsupported) || !errors.Is(err2, unsupported) {
-			t.Errorf("%v, %v; want unsupported", err, err2)
-		}
 		if _, err := c.Node(1).Fence(t.Context(), wire.FenceRequest{Node: "node9", Action: wire.FenceOff}); !errors.Is(err, &wire.Refusal{Code: wire.UnknownNode}) {
 			t.Errorf("%v; want an unknown node", err)
 		}

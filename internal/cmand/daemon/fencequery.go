@@ -123,7 +123,7 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 // FenceView implements [health.Fencing].
 func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
 	f.query(ctx, func() {
-		if f.runner == nil || f.core.Manager() == nil {
+		if f.core.Manager() == nil {
 			return
 		}
 		m := f.core.Manager()

@@ -28,7 +28,7 @@ func TestSmallSearchAsksByName(t *testing.T) {
 		c.Services = append(c.Services, conf.Service{Type: "vm", Name: name, VM: &conf.VM{}})
 		a.Services = append(a.Services, rgmanager.FindQuery{Service: "vm:" + name})
 	}
-	x := Executor{Hypervisor: namedLibvirtd{}}
+	x := Executor{Hypervisor: namedLibvirtd{}, Services: noServices{}}
 	found := x.Execute(t.Context(), &local.Task{Action: a, Conf: &c}).(rgmanager.Found)
 	for i, want := range []rgmanager.FindResult{{Running: true}, {Error: "no answer"}, {}} {
 		if got := found.Services[i]; got.Running != want.Running || got.Error != want.Error {
@@ -38,3 +38,8 @@ func TestSmallSearchAsksByName(t *testing.T) {
 }
 
 func (namedLibvirtd) Emigrated(context.Context, string) bool { return false }
+
+// noServices runs no <service>.
+type noServices struct{ Services }
+
+func (noServices) Running() []string { return nil }

@@ -29,9 +29,6 @@ type Health interface {
 // gate returns an error if an operation on a VM would block libvirtd, because its storage hangs.
 // A blocked libvirtd can no longer check, start or migrate the other VMs of the node.
 func (x *Executor) gate(ctx context.Context, service string) error {
-	if x.Health == nil {
-		return nil
-	}
 	if p := x.Health.Gate(ctx, service); p != nil {
 		return notStarted{fmt.Errorf("%s; libvirtd would block on it", p.Text)}
 	}
@@ -42,7 +39,7 @@ func (x *Executor) gate(ctx context.Context, service string) error {
 // relocation is fit, the VM's storage hangs or, for a hard stop, libvirt does not answer. Hung storage does not
 // matter if the VM is not running.
 func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, c *conf.Config, name string) error {
-	if len(a.For) > 0 && x.Health != nil {
+	if len(a.For) > 0 {
 		if err := GuardMove(ctx, x.Health, c, Move{Service: a.Service, From: a.On, To: a.For}); err != nil {
 			return notStarted{err}
 		}

@@ -86,7 +86,7 @@ func (h *holder) Hold(ctx context.Context, r wire.Hold, pid int) (wire.Answer, e
 		h.log.Warn("the hold would not outlast a restart of cmand", "service", r.Service, "err", err)
 	}
 	go h.followHold(s)
-	if first && h.disks != nil { // a backup tool may have defined its old checkpoints again
+	if first { // a backup tool may have defined its old checkpoints again
 		answer.Problem = h.disks.DropBrokenCheckpoints(ctx, strings.TrimPrefix(r.Service, "vm:"))
 	}
 	return answer, nil

@@ -27,8 +27,6 @@ func (d *Daemon) HookLog(ctx context.Context, node string) (text string, err err
 	case n.ID != d.self:
 		text, err = d.o.DialPeer.client(new(conf.VM), n.Name).HookLog(ctx, "")
 		err = peerError(err)
-	case d.o.ReadHookLog == nil:
-		err = errNoRebooter
 	default:
 		ctx, cancel := context.WithTimeout(ctx, factsTime)
 		defer cancel()

@@ -34,16 +34,14 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 	ev := rgmanager.Inquired{Op: a.Op, About: a.About}
 	patience := powerTime
 	switch {
-	case x.Inquirer == nil:
-		return ev
 	case !a.Outside:
 		asking, cancel := context.WithTimeout(ctx, askTime)
 		defer cancel()
 		ev.Finding = x.Inquirer.Ask(asking, c, a.About)
-	case x.Blocks != nil && x.Blocks(ctx, c.NodeName(a.About), a.ListsStale):
+	case x.Blocks(ctx, c.NodeName(a.About), a.ListsStale):
 		// DRBD takes seconds to notice the loss, and would then wait for the whole fencing.
 		ev.Finding = rgmanager.FindingBlocks
-	case pulseOf(ctx, x.Witness).Beats: // only an "off" could add anything
+	case x.Witness.Pulse(ctx).Beats: // only an "off" could add anything
 		patience = stragglerTime
 	}
 	if a.Outside {
@@ -57,7 +55,7 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		}
 		if power.off {
 			ev.Finding = rgmanager.FindingOff
-		} else if a.Outside && pulseOf(ctx, x.Witness).Beats {
+		} else if a.Outside && x.Witness.Pulse(ctx).Beats {
 			ev.Finding = rgmanager.FindingAlive
 		}
 	}
@@ -95,7 +93,7 @@ func (s powerState) whyUnknown() fencewait.Cause {
 // other methods count as silent.
 func askPower(ctx context.Context, q Inquirer, c *conf.Config, id cluster.NodeID, selected func(method int) bool, patience time.Duration) powerState {
 	node := c.NodeByID(id)
-	if q == nil || node == nil || slices.Contains(c.FencedOnlyByWatchdog(), node.Name) { // there is no device that could answer
+	if node == nil || slices.Contains(c.FencedOnlyByWatchdog(), node.Name) { // there is no device that could answer
 		return powerState{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -55,7 +55,7 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 		{"DRBD", slowDevices{dead}, true, rgmanager.Inquired{Finding: rgmanager.FindingBlocks}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			x := Executor{Inquirer: c.methods, Blocks: func(context.Context, string, bool) bool { return c.blocks }}
+			x := Executor{Witness: noWitness{}, Inquirer: c.methods, Blocks: func(context.Context, string, bool) bool { return c.blocks }}
 			config := &conf.Config{Nodes: []conf.Node{{ID: 2, Fence: make([]conf.FenceMethod, len(c.methods))}}}
 			began := time.Now()
 			got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true}, config)
@@ -69,7 +69,7 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 
 func TestAMiswiredMethodIsNotAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := Executor{Inquirer: slowDevices{{cluster.DeviceState{On: true}, time.Second}, {}}}
+		x := Executor{Witness: noWitness{}, Blocks: neverBlocks, Inquirer: slowDevices{{cluster.DeviceState{On: true}, time.Second}, {}}}
 		config := &conf.Config{Nodes: []conf.Node{{ID: 2, Fence: make([]conf.FenceMethod, 2)}}}
 		got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true, Miswired: []int{1}}, config)
 		if want := (rgmanager.Inquired{About: 2, DeviceAnswers: true}); got != want {
@@ -80,7 +80,7 @@ func TestAMiswiredMethodIsNotAsked(t *testing.T) {
 
 // Otherwise the status would claim that a fence device reports the node on.
 func TestAWatchdogGivesNoAnswer(t *testing.T) {
-	x := Executor{Inquirer: slowDevices{{cluster.DeviceState{NoStatus: true}, 0}}}
+	x := Executor{Witness: noWitness{}, Blocks: neverBlocks, Inquirer: slowDevices{{cluster.DeviceState{NoStatus: true}, 0}}}
 	config := &conf.Config{
 		Nodes:        []conf.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Fence: []conf.FenceMethod{{Devices: []conf.Device{{Name: "self"}}}}}},
 		FenceDevices: []conf.FenceDevice{{Name: "self", Agent: "fence_watchdog"}},
@@ -89,3 +89,10 @@ func TestAWatchdogGivesNoAnswer(t *testing.T) {
 		t.Errorf("%+v; want no answer", got)
 	}
 }
+
+// noWitness shows no heartbeat.
+type noWitness struct{ Witness }
+
+func (noWitness) Pulse(context.Context) cluster.Pulse { return cluster.Pulse{} }
+
+func neverBlocks(context.Context, string, bool) bool { return false }

@@ -114,9 +114,6 @@ const lowerPause = 5 * time.Second
 
 // lower subtracts the votes of a removed node from the expected votes.
 func (q *voting) lower(ctx context.Context, gone cluster.NodeID, votes int) {
-	if q.quorum == nil {
-		return
-	}
 	for range 5 {
 		if t, ok := q.tally(ctx); ok {
 			if t.TwoNode || t.Expected-votes < 1 {

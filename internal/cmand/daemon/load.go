@@ -25,7 +25,7 @@ const (
 // monitorLoad multicasts this node's load once a minute while the cluster wants it, until ctx ends.
 func (d *Daemon) monitorLoad(ctx context.Context) {
 	var before cluster.CPUTimes
-	for pause := loadRetry; d.o.CPUMeter != nil && wait.Sleep(ctx, pause) == nil; {
+	for pause := loadRetry; wait.Sleep(ctx, pause) == nil; {
 		after, ok := d.readCPUTimes(ctx)
 		if pause = loadRetry; !ok {
 			continue

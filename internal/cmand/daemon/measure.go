@@ -121,7 +121,7 @@ func (d *Daemon) remeasure() {
 // monitorSizes measures this node and its services, periodically and after changes, until ctx ends. It sends
 // nothing while the replicated state agrees with the measurement.
 func (d *Daemon) monitorSizes(ctx context.Context) {
-	for d.executor.meter != nil && wait.Sleep(ctx, measureDelay) == nil {
+	for wait.Sleep(ctx, measureDelay) == nil {
 		if !d.reportSizes(ctx) {
 			continue
 		}

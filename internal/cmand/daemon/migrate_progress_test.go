@@ -34,6 +34,7 @@ func TestOnlyNewProgressIsMulticast(t *testing.T) {
 			Hypervisor: scriptedMigration{readings: []cluster.Progress{{}, {}, {}, {}, {Remaining: 3}, {Remaining: 2}, {Remaining: 1}, end, end}},
 			Progress:   func(m cluster.Migration) { sent = append(sent, m.Progress) },
 			Log:        func(string, ...any) {},
+			Health:     healthy{},
 		}
 		c := &conf.Config{Nodes: []conf.Node{{ID: 2}}, Services: []conf.Service{{Type: "vm", Name: "web", VM: &conf.VM{}}}}
 		x.migrate(t.Context(), rgmanager.Migrate{Service: "vm:web", On: 1, To: 2}, c)
@@ -42,3 +43,8 @@ func TestOnlyNewProgressIsMulticast(t *testing.T) {
 		}
 	})
 }
+
+// healthy finds no storage that hangs.
+type healthy struct{ Health }
+
+func (healthy) Gate(context.Context, string) *cluster.Problem { return nil }

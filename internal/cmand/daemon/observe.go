@@ -35,7 +35,7 @@ type observation struct {
 // observer serves usage figures and screenshots, which stay out of the replicated state.
 type observer struct {
 	*link
-	host Observer // if nil, every question is refused
+	host Observer
 
 	measuring  sync.Mutex // guards the fields below
 	usage      []cluster.Usage
@@ -100,12 +100,9 @@ func (o *observer) answerObservation(ctx context.Context, q observation) {
 // observe asks the local libvirtd.
 func (o *observer) observe(ctx context.Context, screenshot string) answer {
 	return o.askLibvirt(ctx, observeTime, func(ctx context.Context) (a answer, err error) {
-		switch {
-		case o.host == nil:
-			err = errNoHypervisor
-		case screenshot != "":
+		if screenshot != "" {
 			a.Image, err = o.host.Screenshot(ctx, screenshot)
-		default:
+		} else {
 			a.Usage = new(cluster.Usage)
 			*a.Usage, err = o.host.Usage(ctx)
 		}

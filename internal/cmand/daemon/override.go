@@ -28,11 +28,11 @@ const (
 
 // override serves the named pipe at override_path, to which fence_ack_manual writes a node's name to confirm
 // that the node is fenced. The pipe exists from the first failed fence attempt until no node awaits fencing.
-func (f *fenceCommands) override(ctx context.Context, open func(path string) (Pipe, error), watch func(context.Context, func(wire.Event) error) error) {
+func (f *fenceCommands) override(ctx context.Context, open func(path string) (Pipe, error), remove func(path string) error, watch func(context.Context, func(wire.Event) error) error) {
 	path := ""
 	f.query(ctx, func() { path = f.conf().FenceDaemon.OverridePath })
 	if path != "" {
-		if err := RemovePipe(path); err != nil { // a killed cmand may have left its pipe behind
+		if err := remove(path); err != nil { // a killed cmand may have left its pipe behind
 			f.log.Error("override_path", "err", err)
 		}
 	}

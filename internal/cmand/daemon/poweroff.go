@@ -129,9 +129,6 @@ func (d *Daemon) reportWatchdogKills(ctx context.Context) {
 
 // takeKills returns when the core and the history know of all kills so far.
 func (d *Daemon) takeKills(ctx context.Context) {
-	if d.o.WatchdogKills == nil {
-		return
-	}
 	d.takingKills.Lock()
 	defer d.takingKills.Unlock()
 	for _, k := range d.o.WatchdogKills() {

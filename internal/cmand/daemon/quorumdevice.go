@@ -19,22 +19,17 @@ const (
 
 // monitorDevice keeps the quorum device's status current and records its changes in the history.
 func (d *Daemon) monitorDevice(ctx context.Context) {
-	if d.o.Device == nil {
-		return
-	}
 	var last *cluster.QuorumDevice
 	for {
-		if last != nil && d.o.SetOutdated != nil {
+		if last != nil {
 			d.query(ctx, func() {
 				m := d.core.Manager()
 				d.o.SetOutdated(m != nil && m.Outdated())
-				if m != nil && m.Quorate && d.o.SetRank != nil {
+				if m != nil && m.Quorate {
 					d.o.SetRank(m.SplitRank(d.self), m.SoleIn(), m.PeerDown())
 				}
-				if d.o.EpochStore != nil {
-					d.o.EpochStore.SetQuorateIn(d.core.QuorateIn())
-					d.o.EpochStore.RaiseSerial(d.core.StoredSerial())
-				}
+				d.o.EpochStore.SetQuorateIn(d.core.QuorateIn())
+				d.o.EpochStore.RaiseSerial(d.core.StoredSerial())
 			})
 		}
 		limited, cancel := context.WithTimeout(ctx, deviceTimeout)

@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -107,9 +106,6 @@ func (d *Daemon) checkedCopy(ctx context.Context, id cluster.NodeID) (*rgmanager
 }
 
 func (d *Daemon) rebootFacts(ctx context.Context) cluster.RebootFacts {
-	if d.o.Rebooter == nil {
-		return cluster.RebootFacts{Problem: errNoRebooter.Error()}
-	}
 	ctx, cancel := context.WithTimeout(ctx, factsTime)
 	defer cancel()
 	facts, err := wait.Call(ctx, func(ctx context.Context) (cluster.RebootFacts, error) { return d.o.Rebooter.Facts(ctx), nil })
@@ -118,8 +114,6 @@ func (d *Daemon) rebootFacts(ctx context.Context) cluster.RebootFacts {
 	}
 	return facts
 }
-
-var errNoRebooter = errors.New("this cmand cannot reboot its host")
 
 func (d *Daemon) answerRebootFacts(ctx context.Context, q question) {
 	d.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Reboot: new(d.rebootFacts(ctx))}})
@@ -153,8 +147,6 @@ func (d *Daemon) performRebootTask(ctx context.Context, a rgmanager.RebootTask) 
 	end := rgmanager.RebootTaskDone{Op: a.Op}
 	var err error
 	switch {
-	case d.o.Rebooter == nil:
-		err = errNoRebooter
 	case a.Step == cluster.RebootChecking:
 		end, err = d.checkReboot(ctx, a)
 	case a.Step == cluster.RebootUpgrading:

@@ -28,7 +28,7 @@ const defineTime = 25 * time.Second
 // releaser removes VMs from cluster.conf without stopping them.
 type releaser struct {
 	*link
-	persister Persister // if nil, a running VM cannot be released
+	persister Persister
 	daemon    releaseBackend
 	turn      chan struct{} // holds a value during a release, because each one needs the next config_version
 }
@@ -146,11 +146,8 @@ func (r *releaser) persistHere(ctx context.Context, service string) answer {
 			return a, err
 		}
 		svc := c.Service(service)
-		switch {
-		case svc == nil:
+		if svc == nil {
 			return a, errors.New("it is no longer in cluster.conf")
-		case r.persister == nil:
-			return a, errNoHypervisor
 		}
 		a.Running, err = r.persister.MakePersistent(ctx, *svc)
 		return a, err

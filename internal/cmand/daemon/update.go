@@ -127,7 +127,7 @@ func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text stri
 	for _, f := range doc.NeedsFullStop(now) {
 		against = append(against, f.Message)
 	}
-	if len(against) > 0 || d.o.Objections == nil {
+	if len(against) > 0 {
 		return against, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostCheckTime)

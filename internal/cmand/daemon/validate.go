@@ -49,9 +49,6 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 		return verdict{}, err
 	}
 	config, _ := active.Config()
-	if d.o.Validate == nil {
-		return verdict{next.Check().Since(active.Check()), next.Beside(active, nil), config, active}, nil
-	}
 	st, err := d.Status(ctx)
 	if err != nil {
 		return verdict{}, err

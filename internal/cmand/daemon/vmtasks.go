@@ -126,10 +126,7 @@ type declined struct{ notStarted }
 
 // startVM restores a VM's state on this node from its record, and starts the VM.
 func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.Start, c *conf.Config) error {
-	var abandoned []string
-	if x.Health != nil {
-		abandoned = x.Health.AbandonedMedia(a.Service)
-	}
+	abandoned := x.Health.AbandonedMedia(a.Service)
 	switch r := a.Record; {
 	case len(abandoned) > 0 && !a.MayEject:
 		return notStarted{fmt.Errorf("the storage of %s hangs or fails", abandoned[0])}
@@ -178,9 +175,6 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 // deletedMedia returns the CD images that a VM may start without, and that this node finds to be deleted. It is called
 // after a failed start, so that libvirt's hooks and storage pools have had their chance.
 func (x *Executor) deletedMedia(ctx context.Context, a rgmanager.Start) (images []string) {
-	if x.Health == nil {
-		return nil
-	}
 	for _, p := range x.Health.CheckNow(ctx, a.Service, cluster.NodeIDs{a.On}, "")[a.On].Problems {
 		if p.Need.Kind == cluster.NeedMedium && p.Affects(a.Service) {
 			images = append(images, p.Need.Name)

@@ -27,8 +27,8 @@ type Quorum interface {
 // voting reads and changes corosync's votes.
 type voting struct {
 	*link
-	quorum   Quorum                        // nil if corosync's votes are not available
-	witness  Witness                       // may be nil
+	quorum   Quorum
+	witness  Witness
 	counting chan struct{}                 // semaphore for querying corosync's votes
 	leaving  map[cluster.NodeID]*departing // members that announced that they leave permanently; owned by the event loop
 }
@@ -38,15 +38,9 @@ const (
 	voteTime  = 20 * time.Second // timeout for changing the votes
 )
 
-// errNoVotes refuses a change if corosync's votes are not available.
-var errNoVotes = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not supported"}
-
 // tally queries corosync's votes, and returns false if it gets no answer in time. Only one query runs at a
 // time, because a query to a hung corosync never returns.
 func (q *voting) tally(ctx context.Context) (cluster.Tally, bool) {
-	if q.quorum == nil {
-		return cluster.Tally{}, false
-	}
 	ctx, cancel := context.WithTimeout(ctx, tallyTime)
 	defer cancel()
 	select {
@@ -81,9 +75,6 @@ func count(m *cluster.VoteTable, t cluster.Tally) {
 // change calls f, which changes something in corosync. It converts an error to an API refusal with the
 // strerror(3) text.
 func (q *voting) change(ctx context.Context, what string, f func(ctx context.Context) error) error {
-	if q.quorum == nil {
-		return errNoVotes
-	}
 	ctx, cancel := context.WithTimeout(ctx, voteTime)
 	defer cancel()
 	_, err := wait.Call(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })

@@ -234,16 +234,6 @@ func TestVotesAndKill(t *testing.T) {
 	})
 }
 
-func TestNobodyCountsVotes(t *testing.T) {
-	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
-		for _, err := range []error{c.Node(1).SetExpected(t.Context(), 1), c.Node(1).SetVotes(t.Context(), "", 1), c.Node(1).KillNode(t.Context(), "node2")} {
-			if !errors.Is(err, &wire.Refusal{Code: wire.Unsupported}) {
-				t.Errorf("%v; want unsupported", err)
-			}
-		}
-	})
-}
-
 func TestLeaveIsRefusedWhileServicesRunHere(t *testing.T) {
 	counted(t, func(t *testing.T, c *daemontest.Cluster, b *ballot, _ func() string) {
 		runs(t, c, "a", 1)

@@ -19,7 +19,6 @@ import (
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/model/conf"
 )
 
 // Cluster is a set of real daemons on a fake network and in a fake world.
@@ -100,12 +99,12 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		done()
 		c.boots++
 		n := &Node{cancel: cancel, ended: make(chan struct{})}
-		o := daemon.Options{
-			Config: c.ConfigFile(id), StateDir: state, Self: local.Self{RunID: fmt.Sprint("boot", c.boots), BootID: fmt.Sprint("host", c.World.Boots(id))},
-			Channel: c.Net.Join(id), Fencer: c.World, Hypervisor: simhost.Hypervisor{Host: host}, Services: simhost.Agents{Host: host},
-			Reconfigure: func(context.Context, *conf.Config, int) error { return nil },
-			Log:         slog.New(slog.NewTextHandler(c.logTo(), nil)).With("on", id),
-		}
+		o := inertOptions()
+		o.Config, o.StateDir = c.ConfigFile(id), state
+		o.Self = local.Self{RunID: fmt.Sprint("boot", c.boots), BootID: fmt.Sprint("host", c.World.Boots(id))}
+		o.Channel, o.Fencer = c.Net.Join(id), c.World
+		o.Hypervisor, o.Services = simhost.Hypervisor{Host: host}, simhost.Agents{Host: host}
+		o.Log = slog.New(slog.NewTextHandler(c.logTo(), nil)).With("on", id)
 		if c.Adjust != nil {
 			c.Adjust(id, &o)
 		}
