@@ -78,7 +78,6 @@ func (s *screens) fill(pairs ...string) {
 }
 
 func playScreens(t *testing.T, adjust ...func(*daemontest.Cluster, cluster.NodeID, *daemon.Options)) (*daemontest.Cluster, *screens) {
-	prereq.Long(t)
 	c, l := playConfig(t, scene, adjust...)
 	s := &screens{tab: l.tab(t, chromium(t), "root", true)}
 	s.check(chromedp.Do(s.ctx, chromedp.EmulateViewport(1000, 300)))
@@ -86,6 +85,7 @@ func playScreens(t *testing.T, adjust ...func(*daemontest.Cluster, cluster.NodeI
 }
 
 func TestFailedFencingInABrowser(t *testing.T) {
+	prereq.Long(t)
 	c, s := playScreens(t)
 	mustAct(t, c, cluster.Migrate, "vm:wiki", 3)
 	c.World.Break(3, true)
@@ -106,6 +106,7 @@ func TestFailedFencingInABrowser(t *testing.T) {
 }
 
 func TestRollingRebootInABrowser(t *testing.T) {
+	prereq.Long(t)
 	rebooted := make(chan cluster.NodeID, 3)
 	c, s := playScreens(t, func(_ *daemontest.Cluster, id cluster.NodeID, o *daemon.Options) {
 		o.Rebooter = sceneRebooter{id, rebooted}
@@ -133,6 +134,7 @@ func TestRollingRebootInABrowser(t *testing.T) {
 }
 
 func TestServiceTreeInABrowser(t *testing.T) {
+	prereq.Long(t)
 	_, s := playScreens(t)
 	s.open("/service?name=service:files")
 	s.sees("exports")
@@ -151,6 +153,7 @@ func TestServiceTreeInABrowser(t *testing.T) {
 }
 
 func TestAddingANodeInABrowser(t *testing.T) {
+	prereq.Long(t)
 	_, s := playScreens(t, validating)
 	s.open("/configuration")
 	s.follow("Add fence device")
