@@ -46,6 +46,11 @@ func (c *command) changeLive(ctx context.Context, old *live, object string, valu
 	c.printIf(!changed, "No change.")
 	if trade := l.config.OutageTrade(); trade != "" && trade != old.config.OutageTrade() {
 		c.printTrade(trade)
+		lease := old.state.Device.ShortLease()
+		c.printIf(lease.InForce, "The short lease is in force.")
+		if lease.Problem != "" && l.config.HasSecondLink() {
+			c.println("The short lease is not in force: %s.", lease.Problem)
+		}
 	}
 	return nil
 }
