@@ -33,7 +33,27 @@ func (m *Manager) Impacts(text, released string) ([]cluster.Impact, error) {
 	for _, s := range slices.Concat(m.order, added) {
 		impacts = append(impacts, m.impact(t, s.name, strays[s.name]))
 	}
-	return impacts, nil
+	return impacts, m.noteLaterStops(t, impacts)
+}
+
+// noteLaterStops marks the services that the update stops only when the pending fencings have succeeded, as those that
+// now depend on a service of a lost node.
+func (m *Manager) noteLaterStops(updated *dryRun, impacts []cluster.Impact) error {
+	victims := m.nodesWhere((*node).victim)
+	if len(victims) == 0 {
+		return nil
+	}
+	unchanged, err := m.forecast()
+	if err != nil {
+		return err
+	}
+	updated.stopped = nil
+	unchanged.lose(slices.Clone(victims), nil)
+	updated.lose(filter(victims, updated.m.lists), nil)
+	for i, impact := range impacts {
+		impacts[i].StopsLater = slices.Contains(updated.stopped, impact.Service) && !slices.Contains(unchanged.stopped, impact.Service)
+	}
+	return nil
 }
 
 // update simulates an update, and the work that follows it.

@@ -176,7 +176,7 @@ func TestPreviewIsWhatHappens(t *testing.T) {
 			}
 			return checks
 		})
-		for _, want := range []string{"WILL BE STOPPED", "WILL BE STARTED", "WHERE IT MAY NOT START AGAIN", "will be started", "not started", "may still", "left running on"} {
+		for _, want := range []string{"WILL BE STOPPED", "WILL BE STARTED", "AGAINST THE NEW RULES", "will be started", "not started", "may still", "left running on"} {
 			if !strings.Contains(said, want) {
 				t.Errorf("no preview says %q", want)
 			}
@@ -305,4 +305,16 @@ func (s forecastSite) compareUpdate(name string, edit func(rm conf.Element)) []c
 		}
 	}
 	return lines
+}
+
+// vm:far ran on the lost node.
+func TestPreviewSeesBeyondAPendingFencing(t *testing.T) {
+	s := newSetupSite(t, setupFiles()["three nodes"], situations["awaits fencing"])
+	said := fmt.Sprint(s.compareUpdate("depend", func(rm conf.Element) { rm.All("vm")[0].Set("depend", "vm:far") }))
+	s.quietly("fence_node node3", "")
+	_, operations := s.outcome()
+	stopped := slices.ContainsFunc(operations, func(op string) bool { return strings.HasPrefix(op, "stop vm:db ") })
+	if !stopped || !regexp.MustCompile(`vm:far \([^()]*WILL THEN BE STOPPED`).MatchString(said) {
+		t.Errorf("the preview is %s, and the fencing leads to %q", said, operations)
+	}
 }

@@ -131,6 +131,8 @@ type Impact struct {
 	Stops   bool   `json:"stops,omitempty"`   // it is stopped, even if it is then started again
 	Frozen  bool   `json:"frozen,omitempty"`  // it is frozen now
 	MayRun  string `json:"may_run,omitempty"` // the nodes that may be running it, if none is known to
+	// StopsLater is set if the update has it stopped when a pending fencing has succeeded.
+	StopsLater bool `json:"stops_later,omitempty"`
 	// Problem is why it does not run afterwards, or else the rule that it then breaks by running on To.
 	Problem string `json:"problem,omitempty"`
 }

@@ -109,8 +109,10 @@ func (c Change) with(i cluster.Impact) Consequence {
 		return harm("WILL BE MIGRATED from " + i.From + " to " + i.To)
 	case c.Effect == Whole && !i.Frozen:
 		return harm("WILL BE RESTARTED on " + i.From)
+	case i.StopsLater:
+		return harm("keeps running on " + i.From + " until the pending fencing has ended, and WILL THEN BE STOPPED")
 	case i.Problem != "":
-		return harm("keeps running on " + i.From + ", WHERE IT MAY NOT START AGAIN")
+		return harm("keeps running on " + i.From + ", AGAINST THE NEW RULES")
 	}
 	return Consequence{c, c.spares(i), false}
 }
@@ -143,7 +145,7 @@ func added(i cluster.Impact, isVM bool) string {
 	case i.Stops:
 		return "already runs, and WILL BE STOPPED on " + i.From + suffix(": ", i.Problem)
 	case i.From != "":
-		return "already runs, and is adopted without a restart" + suffix("; it may not start there again: ", i.Problem)
+		return "already runs, and is adopted without a restart" + suffix("; it runs there against the rules: ", i.Problem)
 	case i.To != "":
 		return "will be started, or left running if it already runs"
 	}

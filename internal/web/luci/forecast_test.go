@@ -43,7 +43,7 @@ func TestReviewIsWhatHappensInABrowser(t *testing.T) {
 	p.saveField("cman", "admin_group", "others")
 	p.open("/configuration/review")
 	p.shows("WILL BE STOPPED on node")
-	p.shows("keeps running on node1.example.com, WHERE IT MAY NOT START AGAIN: not in restricted domain storage")
+	p.shows("keeps running on node1.example.com, AGAINST THE NEW RULES: not in restricted domain storage")
 	p.shows(`the members of group "admins" lose the right to administer the cluster`)
 	p.click("button.do")
 	p.shows("active on all nodes")
