@@ -124,7 +124,7 @@ func (m *Manager) impact(t *dryRun, name string, unmanaged stray) cluster.Impact
 	case was.State == cluster.Started:
 		i.From, i.Frozen = m.nodeName(was.Owner), was.Frozen
 	case len(was.MayRun) > 0:
-		i.MayRun = m.names(was.MayRun)
+		i.Suspected = m.names(was.MayRun)
 	}
 	switch {
 	case i.From == "" && s != nil && t.m.holderMissing(name):

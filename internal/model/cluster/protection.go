@@ -125,12 +125,12 @@ type Fate struct {
 
 // Impact is the forecast of what an update of cluster.conf does to one service.
 type Impact struct {
-	Service string `json:"name"`
-	From    string `json:"from,omitempty"`    // the node that runs it now
-	To      string `json:"to,omitempty"`      // the node that runs it afterwards; a start may choose an equal one
-	Stops   bool   `json:"stops,omitempty"`   // it is stopped, even if it is then started again
-	Frozen  bool   `json:"frozen,omitempty"`  // it is frozen now
-	MayRun  string `json:"may_run,omitempty"` // the nodes that may be running it, if none is known to
+	Service   string `json:"name"`
+	From      string `json:"from,omitempty"`    // the node that runs it now
+	To        string `json:"to,omitempty"`      // the node that runs it afterwards; a start may choose an equal one
+	Stops     bool   `json:"stops,omitempty"`   // it is stopped, even if it is then started again
+	Frozen    bool   `json:"frozen,omitempty"`  // it is frozen now
+	Suspected string `json:"may_run,omitempty"` // the nodes that may be running it, if none is known to
 	// StopsLater is set if the update has it stopped when a pending fencing has succeeded.
 	StopsLater bool `json:"stops_later,omitempty"`
 	// Problem is why it does not run afterwards, or else the rule that it then breaks by running on To.

@@ -90,7 +90,7 @@ func Consequences(changes []Change, forecast []cluster.Impact) (all []Consequenc
 func (c Change) with(i cluster.Impact) Consequence {
 	name, isVM := strings.CutPrefix(c.Service, "vm:")
 	harm := func(text string) Consequence { return Consequence{c, text + suffix(": ", i.Problem), true} }
-	stop := "WILL BE STOPPED on " + cmp.Or(i.From, i.MayRun)
+	stop := "WILL BE STOPPED on " + cmp.Or(i.From, i.Suspected)
 	removes := c.Effect == Removed && i.From != "" && !i.Frozen // also if the stop must wait for its node
 	switch {
 	case c.Effect == Added:
@@ -104,7 +104,7 @@ func (c Change) with(i cluster.Impact) Consequence {
 	case c.Effect == Indirect && i.From == "" && i.To != "":
 		return harm("WILL BE STARTED; to keep it off, disable it")
 	case i.From == "":
-		return Consequence{c, cmp.Or(suffix("may still be running on ", i.MayRun), "not running"), false}
+		return Consequence{c, cmp.Or(suffix("may still be running on ", i.Suspected), "not running"), false}
 	case i.To != i.From:
 		return harm("WILL BE MIGRATED from " + i.From + " to " + i.To)
 	case c.Effect == Whole && !i.Frozen:

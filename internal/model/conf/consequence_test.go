@@ -16,7 +16,7 @@ func TestConsequences(t *testing.T) {
 		want   string
 		harm   bool
 	}{
-		{Removed, impact{MayRun: "n2"}, "may still be running on n2", false},
+		{Removed, impact{Suspected: "n2"}, "may still be running on n2", false},
 		{Removed, impact{From: "n1", Stops: true}, "WILL BE STOPPED on n1; to keep it running, use ccs --releasevm a", true},
 		{Removed, impact{From: "n1", To: "n1"}, "WILL BE STOPPED on n1; to keep it running, use ccs --releasevm a", true},
 		{Removed, impact{From: "n1", To: "n1", Frozen: true}, "left running on n1 and no longer managed, because it is frozen", false},
