@@ -4,7 +4,7 @@
 const automatic = {"Luci-Refresh": "1"}; // such a request does not prolong the session
 const patience = 6000; // in milliseconds
 let update = null; // loads the page again; set by luci.js
-let confirmed = new Date(), submitted = 0, ended = false;
+let confirmed = new Date(), submitted = 0, left = 0, ended = false;
 
 function showAge() {
   const main = document.getElementById("main"), notice = document.getElementById("lost");
@@ -27,12 +27,15 @@ async function check() {
   ended = answer.status === 403;
   if (loggedOut || ended && !main.querySelector("[data-editor]")) {
     main.replaceChildren();
+    if (Date.now() - left < patience) return; // that would abort the navigation, such as the logout itself
     return location.replace("/login?to=" + encodeURIComponent(page));
   }
   if (!answer.ok) return;
   if (await answer.text() !== main.dataset.seen) await update?.();
   confirmed = new Date();
 }
+
+addEventListener("beforeunload", () => { left = Date.now(); });
 
 // An update between the clicks of a double click would make the second one a new request.
 addEventListener("submit", () => { submitted = Date.now(); });
