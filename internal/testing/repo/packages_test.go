@@ -140,7 +140,7 @@ END`, `^403\n303\n$`, ``, ``},
 		{"the upgrades have kept libvirt's hooks", listHooks, `^(fangnetz other\n){2}$`, ``, ``},
 		{"a removal stops cmand and keeps what it knew", `echo state >/var/lib/cmand/epoch; dpkg --no-triggers --remove fangnetz
 			cat /var/lib/cmand/epoch /etc/default/cman; head -1 /usr/sbin/fence_ack_manual; ls /usr/sbin/fence_ack_manual.fence-agents 2>&1 || true`,
-			`state(.|\n)*#mine\n#!/bin/bash\n.*No such file`, `stop luci.service cmannotifyd.service cmand.service ricci.service\n(.|\n)*unmask corosync.service`, ``},
+			`state(.|\n)*#mine\n#!/bin/bash\n.*No such file`, `stop vm-backup.timer vm-backup.service luci.service cmannotifyd.service cmand.service ricci.service\n(.|\n)*unmask corosync.service`, ``},
 		{"the removal has deleted only cmand's hooks", listHooks, `^(other\n){2}$`, ``, ``},
 		{"installed again, it is as before", install, `masked corosync.service`, ``, ``},
 		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o -path '/var/cache/fangnetz*' -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
