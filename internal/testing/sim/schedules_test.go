@@ -20,7 +20,7 @@ import (
 )
 
 // few is the number of schedules in a regular run.
-const few = 1512
+const few = 1680
 
 var (
 	seeds  = flag.Uint64("seeds", few, "number of schedules, divided among the generators by their shares")
