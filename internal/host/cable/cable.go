@@ -123,6 +123,9 @@ type view struct {
 // inspect reads the ports. If that fails, there are none.
 func (v *view) inspect(own []net.IP) {
 	v.inspected, v.ports = time.Now(), nil
+	if len(own) == 0 { // as with a quorum disk that is not a witness
+		return
+	}
 	links, unread := netlink.Read()
 	neighbours, unknown := netlink.Neighbours()
 	if unread != nil || unknown != nil {
