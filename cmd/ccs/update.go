@@ -47,9 +47,9 @@ func (c *command) changeLive(ctx context.Context, old *live, object string, valu
 	if trade := l.config.OutageTrade(); trade != "" && trade != old.config.OutageTrade() {
 		c.printTrade(trade)
 		lease := old.state.Device.ShortLease()
-		c.printIf(lease.InForce, "The short lease is in force.")
+		c.printIf(lease.InForce, "The short lease is active.")
 		if lease.Problem != "" && l.config.HasSecondLink() {
-			c.println("The short lease is not in force: %s.", lease.Problem)
+			c.println("The short lease is not active: %s.", lease.Problem)
 		}
 	}
 	return nil

@@ -71,9 +71,9 @@ func shortLease(ctx context.Context, h *host, out *notes) error {
 	st, _ := h.statusIfRunning(ctx)
 	switch lease, cord := st.Device.ShortLease(), h.Conf.WatchdogFailover().Seconds(); {
 	case lease.Problem != "":
-		out.advise(manual, "the short lease is not in force, so the failover of a host that has lost its power takes up to %.0f s: %s", cord, lease.Problem)
+		out.advise(manual, "the short lease is not active, so the failover of a host that has lost its power takes up to %.0f s: %s", cord, lease.Problem)
 	case lease.PowerOnly:
-		out.advise(manual, "the short lease is in force, but a node has no hardware watchdog; if that host and its fence device lose power, the failover takes %.0f s", cord)
+		out.advise(manual, "the short lease is active, but a node has no hardware watchdog; if that host and its fence device lose power, the failover takes %.0f s", cord)
 	}
 	return nil
 }

@@ -73,9 +73,9 @@ func TestUnusedQuorumDisk(t *testing.T) {
 
 func TestShortLease(t *testing.T) {
 	for want, lease := range map[string]cluster.ShortLease{
-		"":                                   {InForce: true},
-		"is not in force, so the failover":   {Problem: "no direct cable"},
-		"in force, but a node has no hardwa": {InForce: true, PowerOnly: true},
+		"":                                 {InForce: true},
+		"is not active, so the failover":   {Problem: "no direct cable"},
+		"active, but a node has no hardwa": {InForce: true, PowerOnly: true},
 	} {
 		h := Host{Conf: &conf.Config{QuorumDisk: &conf.QuorumDisk{Witness: true}}, Node: &conf.Node{Name: "a"}}
 		h.Status = func(context.Context) (cluster.Status, error) {

@@ -5,7 +5,7 @@ import "time"
 // ShortLease is the short lease of a pair with a witness (timing.ShortLease), as one node sees it.
 type ShortLease struct {
 	InForce bool   `json:"in_force"`         // both nodes offer it
-	Problem string `json:"reason,omitempty"` // why it is not in force
+	Problem string `json:"reason,omitempty"` // why it is not active
 	// PowerOnly is set if a node has no hardware watchdog, so that its lease only begins power fencing.
 	PowerOnly bool `json:"power_only,omitempty"`
 	// Lapsed is set while this node's own lease has run out.

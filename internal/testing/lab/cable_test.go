@@ -13,7 +13,7 @@ import (
 // pastShortLease is an outage after which a short lease would have ended the guests, and the peer had restarted them.
 var pastShortLease = timing.ShortEnded(timing.DeviceTimeout) + 10*time.Second
 
-// awaitShortLease waits until both hosts report that the short lease is in force, or that it is not.
+// awaitShortLease waits until both hosts report that the short lease is active, or that it is not.
 func (p cablePair) awaitShortLease(t *testing.T, inForce bool) {
 	t.Helper()
 	for _, h := range p.Hosts {
@@ -21,7 +21,7 @@ func (p cablePair) awaitShortLease(t *testing.T, inForce bool) {
 	}
 }
 
-// underLease is harmless for a fault that begins while the short lease is in force.
+// underLease is harmless for a fault that begins while the short lease is active.
 func (p cablePair) underLease(t *testing.T, name string, fault func(*testing.T)) {
 	p.harmless(t, name, func(t *testing.T) {
 		p.awaitShortLease(t, true)
