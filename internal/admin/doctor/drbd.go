@@ -54,7 +54,7 @@ func mirrorQuorum(_ context.Context, h *host, out *notes) error {
 	if c.Arbiter != nil {
 		cost += fmt.Sprintf("; while one host is off, the other destroys its guests if it cannot reach the arbiter for longer than outage_timeout (%.0f s)", c.OutageTimeout.Seconds())
 	}
-	out.advise("ccs --setwitness DIRECTORY # on an NFS export of a third machine; see /usr/share/doc/fangnetz/upgrade.md",
+	out.advise("ccs --setwitness DIRECTORY # on an NFS export of a third machine; see /usr/share/doc/fangnetz/quorum.md",
 		"the mirrored pair has no witness, so after a pulled cord the surviving host's guests freeze %s", cost)
 	return nil
 }

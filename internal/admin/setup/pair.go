@@ -63,7 +63,7 @@ func CheckPair(c *conf.Config) error {
 	case slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return n.Votes != 1 }):
 		return errors.New("a witness needs one vote for each node")
 	case c.Arbiter != nil:
-		return errors.New("the cluster has an arbiter; replace that with two_node first, as /usr/share/doc/fangnetz/upgrade.md shows")
+		return errors.New("the cluster has an arbiter; replace that with two_node first, as /usr/share/doc/fangnetz/quorum.md shows")
 	case c.QuorumDisk != nil && !c.HasWitness():
 		return errors.New(`the cluster has a quorum disk; set witness="1" in its <quorumd> and remove two_node, or remove <quorumd> first`)
 	case slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return n.ID > conf.MaxDiskNodeID }):

@@ -38,7 +38,7 @@ func TestMirrorUpgrade(t *testing.T) {
 }
 
 // TestMirrorArbiter pulls a cord of a pair with an arbiter. The survivor's guest waits for the fencing, until the pair
-// has changed to a witness as the upgrade guide says.
+// has changed to a witness as quorum.md says.
 func TestMirrorArbiter(t *testing.T) {
 	prereq.Long(t)
 	r := newMirrorRig(t, 3)
@@ -82,7 +82,7 @@ func (r *mirrorRig) changeToWitness(t *testing.T) {
 	boots := [2]uint32{r.last("web").boot, r.last("db").boot}
 	t.Log(r.sh(t, r.host1, "cmand doctor | grep -A2 'has no witness.*arbiter'"))
 	r.serveWitness(t)
-	r.follow(t, manualSection(t, "upgrade.md", "Give a mirrored pair a witness"), nil)
+	r.follow(t, manualSection(t, "quorum.md", "Change a pair to a witness"), nil)
 	r.sh(t, r.Hosts[2], "pkill corosync-qnetd")
 	if boots != [2]uint32{r.writes(t, "web").boot, r.writes(t, "db").boot} {
 		t.Error("the change to a witness has restarted a guest")
