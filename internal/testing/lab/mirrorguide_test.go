@@ -42,8 +42,10 @@ func TestMirrorGuide(t *testing.T) {
 			if restored := r.writes(t, "web"); restored.count > newest.count {
 				t.Errorf("after the restore, web has made write %d; the backup is older than write %d", restored.count, newest.count)
 			}
-			r.migrate(t, "web", r.host2)
-			r.wantOn(t, r.host2, "web")
+			for _, to := range []*Host{r.host2, r.host1} {
+				r.migrate(t, "web", to)
+				r.wantOn(t, to, "web")
+			}
 		},
 	})
 	if r.judge(t, "web", "db"); newest.boot != 3 || r.last("db").boot != 2 {
