@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // serveHold keeps a VM on this node until the calling process exits.
@@ -24,13 +25,13 @@ func serveHold(b wire.ToolBackend, r *http.Request) (any, error) {
 	return b.Hold(r.Context(), req, pid)
 }
 
-// serveBackup records the beginning or the end of a VM's daily backup.
+// serveBackup records the results of daily backups, and those that begin.
 //
 //	> POST /v1/services/backup
-//	> {"service":"vm:web","ended":true}
+//	> {"ended":[{"service":"vm:web","began":1799114400}],"next":["vm:db"]}
 //	< 200 {"result":0}
 func serveBackup(b wire.ToolBackend, r *http.Request) (any, error) {
-	var req wire.BackupReport
+	var req cluster.BackupReport
 	if err := decode(r.Body, &req); err != nil {
 		return nil, err
 	}

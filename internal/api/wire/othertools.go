@@ -21,7 +21,7 @@ type ToolBackend interface {
 	// MoveDisk begins a disk move. The service's status shows its progress and its result.
 	MoveDisk(ctx context.Context, r MoveDisk) (DiskMoveAnswer, error)
 	// ReportBackup records that this node begins or has ended the daily backup of a VM.
-	ReportBackup(ctx context.Context, r BackupReport) (Answer, error)
+	ReportBackup(ctx context.Context, r cluster.BackupReport) (Answer, error)
 	// ManualStart decides about a start that libvirt has announced to the start guard.
 	ManualStart(ctx context.Context, r ManualStart) (Answer, error)
 }
@@ -36,14 +36,6 @@ const (
 type Hold struct {
 	Service string `json:"service"`
 	Seconds int    `json:"seconds,omitempty"` // the time limit; 0 means DefaultHold
-}
-
-// BackupReport is the request of vm-backup.service.
-type BackupReport struct {
-	Service string `json:"service"`
-	Ended   bool   `json:"ended,omitempty"`
-	Failure string `json:"failure,omitempty"` // empty after a success
-	Inner   bool   `json:"inner,omitempty"`   // the VM is neither the first nor the last of its run
 }
 
 // MaxBandwidth is the highest value of MoveDisk.Bandwidth.
@@ -81,7 +73,7 @@ func (c *Client) Hold(ctx context.Context, r Hold) (Answer, error) {
 }
 
 // ReportBackup calls [ToolBackend.ReportBackup].
-func (c *Client) ReportBackup(ctx context.Context, r BackupReport) (Answer, error) {
+func (c *Client) ReportBackup(ctx context.Context, r cluster.BackupReport) (Answer, error) {
 	return ask[Answer](ctx, c, "POST", BackupPath, r)
 }
 

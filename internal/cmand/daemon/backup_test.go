@@ -24,6 +24,12 @@ import (
 
 const savedVMs = `<vm name="a"/><vm name="off" autostart="0"/>`
 
+var (
+	backupBegins   = cluster.BackupReport{Next: []string{"vm:a"}}
+	backupSucceeds = cluster.BackupReport{Ended: []cluster.BackupResult{{Service: "vm:a", Began: 1}}}
+	backupFails    = cluster.BackupReport{Ended: []cluster.BackupResult{{Service: "vm:a", Began: 1, Failure: "the share is full"}}}
+)
+
 func withBackups(nodes, version int, rm string) string {
 	return strings.Replace(config(nodes, version, rm), "<rm", `<rm backup="/backup"`, 1)
 }
@@ -46,9 +52,8 @@ func onBackupCluster(t *testing.T, test func(c backupCluster)) {
 
 func (c backupCluster) owner() cluster.NodeID { return c.Service(2, "vm:a").Owner }
 
-func (c backupCluster) report(on cluster.NodeID, r wire.BackupReport, want cluster.Result) {
+func (c backupCluster) report(on cluster.NodeID, r cluster.BackupReport, want cluster.Result) {
 	c.t.Helper()
-	r.Service = "vm:a"
 	if a, err := c.Node(on).ReportBackup(c.t.Context(), r); err != nil || a.Result != want {
 		c.t.Fatalf("%+v on %d: %+v, %v; want %v", r, on, a, err, want)
 	}
@@ -92,17 +97,16 @@ func TestFailedBackupIsAnAlarmUntilASuccess(t *testing.T) {
 	onBackupCluster(t, func(c backupCluster) {
 		const failed = "no current backup of vm:a: vm:a was not saved on node1: the share is full"
 		c.wantAlarm("")
-		c.report(2, wire.BackupReport{}, cluster.InvalidOperation)
-		c.report(1, wire.BackupReport{Inner: true}, cluster.Success)
-		c.report(1, wire.BackupReport{Inner: true, Ended: true, Failure: "the share is full"}, cluster.Success)
+		c.report(1, backupBegins, cluster.Success)
+		c.report(1, backupFails, cluster.Success)
 		c.wantAlarm(failed)
 		c.stayOff(0)
 		c.wantAlarm(failed)
 		c.PowerOff(1)
 		c.Pass(2 * time.Minute)
-		c.report(c.owner(), wire.BackupReport{}, cluster.Success)
+		c.report(c.owner(), backupBegins, cluster.Success)
 		c.wantAlarm(failed)
-		c.report(c.owner(), wire.BackupReport{Ended: true}, cluster.Success)
+		c.report(c.owner(), backupSucceeds, cluster.Success)
 		c.wantAlarm("")
 		c.stayOff(0)
 		c.wantAlarm("")
@@ -112,7 +116,7 @@ func TestFailedBackupIsAnAlarmUntilASuccess(t *testing.T) {
 func TestBackupFailsWithItsNode(t *testing.T) {
 	const failed = "no current backup of vm:a: vm:a was not saved on node1: the node went down"
 	onBackupCluster(t, func(c backupCluster) {
-		c.report(1, wire.BackupReport{}, cluster.Success)
+		c.report(1, backupBegins, cluster.Success)
 		c.Kill(1)
 		c.Start(1)
 		c.Pass(time.Minute)
@@ -128,9 +132,30 @@ func TestBackupFailsWithItsNode(t *testing.T) {
 		}
 	})
 	onBackupCluster(t, func(c backupCluster) {
-		c.report(1, wire.BackupReport{}, cluster.Success)
+		c.report(1, backupBegins, cluster.Success)
 		c.stayOff(0)
 		c.wantAlarm(failed)
+	})
+}
+
+func TestSkippedBackupIsNoFailure(t *testing.T) {
+	onBackupCluster(t, func(c backupCluster) {
+		c.report(1, backupBegins, cluster.Success)
+		c.report(1, cluster.BackupReport{}, cluster.Success)
+		c.report(3, backupBegins, cluster.Success) // the VM runs on node 1
+		c.stayOff(0)
+		c.wantAlarm("")
+	})
+}
+
+func TestRenamedVMIsSaved(t *testing.T) {
+	onBackupCluster(t, func(c backupCluster) {
+		c.report(1, backupFails, cluster.Success)
+		c.World.Define("new", 1)
+		c.update(withBackups(3, 2, `<vm name="new"/>`))
+		c.wantAlarm("")
+		c.stayOff(37 * time.Hour)
+		c.wantAlarm("no current backup of vm:new:")
 	})
 }
 
@@ -154,7 +179,7 @@ func TestOverdueBackup(t *testing.T) {
 
 func TestBackupsAcrossARollback(t *testing.T) {
 	onBackupCluster(t, func(c backupCluster) {
-		c.report(1, wire.BackupReport{Ended: true, Failure: "the share is full"}, cluster.Success)
+		c.report(1, backupFails, cluster.Success)
 		restartAs := func(newest int) {
 			c.Adjust = func(_ cluster.NodeID, o *daemon.Options) {
 				o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: newest}
@@ -165,10 +190,10 @@ func TestBackupsAcrossARollback(t *testing.T) {
 		}
 		restartAs(rgmanager.OldestProtocol)
 		c.wantAlarm("no current backup of vm:a, vm:off: vm:a was not saved because a member runs release 0.11")
-		c.report(1, wire.BackupReport{}, cluster.TryAgain)
+		c.report(1, backupBegins, cluster.TryAgain)
 		restartAs(rgmanager.NewestProtocol)
 		c.wantAlarm("")
-		c.report(1, wire.BackupReport{}, cluster.Success)
+		c.report(1, backupBegins, cluster.Success)
 	})
 }
 

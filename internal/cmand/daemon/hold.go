@@ -93,9 +93,9 @@ func (h *holder) Hold(ctx context.Context, r wire.Hold, pid int) (wire.Answer, e
 }
 
 // ReportBackup implements wire.ToolBackend.
-func (d *Daemon) ReportBackup(ctx context.Context, r wire.BackupReport) (wire.Answer, error) {
+func (d *Daemon) ReportBackup(ctx context.Context, r cluster.BackupReport) (wire.Answer, error) {
 	reply, err := d.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.BackupReported{ID: id, From: d.self, Service: r.Service, Ended: r.Ended, Failure: r.Failure, Inner: r.Inner}
+		return rgmanager.BackupReported{ID: id, From: d.self, BackupReport: r}
 	})
 	return wire.Answer{Result: reply.Result, Problem: reply.Problem}, err
 }

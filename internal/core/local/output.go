@@ -82,7 +82,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	}
 	c.followOutageLimit()
 	c.followProbe(out.Events)
-	if out.Loaded || out.Reset || slices.ContainsFunc(out.Events, affectsServices) {
+	if out.Loaded || out.Reset || len(out.Events) > 0 {
 		c.followRecords(out.Events, out.Loaded)
 		c.followBooting()
 		c.noteStoredSerial()
@@ -178,9 +178,4 @@ func (c *Core) followProbe(events []rgmanager.Event) {
 func (c *Core) probed(ev rgmanager.Event) bool {
 	p, ok := ev.(rgmanager.Probed)
 	return ok && p.Node == c.local
-}
-
-func affectsServices(ev rgmanager.Event) bool {
-	_, backup := ev.(rgmanager.BackupReported)
-	return !backup
 }

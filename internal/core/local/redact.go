@@ -34,7 +34,10 @@ func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
 		e.Error = secrets.Redact(e.Error)
 		return e
 	case rgmanager.BackupReported:
-		e.Failure = secrets.Redact(e.Failure)
+		e.Ended = slices.Clone(e.Ended)
+		for i := range e.Ended {
+			e.Ended[i].Failure = secrets.Redact(e.Ended[i].Failure)
+		}
 		return e
 	case rgmanager.Unfenced:
 		e.Error = secrets.Redact(e.Error)

@@ -45,7 +45,7 @@ func (a *activeSet) count(of share, sign int) {
 // types that accompany a VM start. Any other event discards the agenda.
 func keepsActiveSet(ev Event) bool {
 	switch ev := ev.(type) {
-	case Done, Found, RecordChanged, Measured, IntentStored, BackupReported:
+	case Done, Found, RecordChanged, Measured, IntentStored:
 		return true
 	case RecordsReported:
 		return ev.Key == nil

@@ -34,6 +34,8 @@ func RequestID(ev Event) string {
 		return ev.ID
 	case Acknowledged:
 		return ev.ID
+	case BackupReported:
+		return ev.ID
 	case Fenced:
 		if ev.FenceNode != nil {
 			return ev.FenceNode.ID
