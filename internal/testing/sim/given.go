@@ -22,7 +22,7 @@ var applied = map[string]string{
 	"clusternodes": "", "clusternode": "name nodeid votes", "fence": "", "unfence": "", "method": "name", "device": "name action",
 	"fencedevices": "", "fencedevice": "name agent ip username password lanplus cipher",
 	"rm": `inquorate_timeout outage_timeout watchdog_timeout max_starts max_stops max_migrations shutdown_policy shutdown_timeout remember_state fault_timeout
-		fault_fencing failback_delay start_guard busy_timeout balance`,
+		fault_fencing failback_delay start_guard busy_timeout balance backup`,
 	"failoverdomains": "", "failoverdomain": "name ordered restricted nofailback", "failoverdomainnode": "name priority",
 	"service": serviceAttrs, "vm": serviceAttrs + " migrate ready ready_delay ready_timeout heartbeat guest_shutdown",
 }

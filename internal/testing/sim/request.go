@@ -171,6 +171,8 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 		s.checkRan(w, r)
 	case cluster.Unfreeze, cluster.Lock, cluster.Unlock, cluster.Undrain, cluster.MaintenanceOff:
 		s.checkSetting(p, w)
+	case backupReport:
+		s.checkBackup(p)
 	default:
 		s.fail("I9", "no check verifies Success of %s", w.verb)
 	}
