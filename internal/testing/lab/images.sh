@@ -14,7 +14,7 @@ host=(
 	systemd-sysv systemd-timesyncd dbus udev initramfs-tools linux-image-amd64 apparmor
 	openssh-server ifupdown iputils-ping ca-certificates less man-db logrotate
 	libvirt-daemon-system libvirt-clients netcat-openbsd qemu-system-x86 qemu-utils
-	corosync "$agents" ipmitool open-iscsi
+	corosync "$agents" ipmitool open-iscsi libxml2-utils
 	lvm2 lvm2-lockd dlm-controld gfs2-utils virtinst ifenslave bridge-utils
 )
 guest=/var/cache/fangnetz/guest # the lab's, from `make deps`
@@ -34,7 +34,7 @@ mmdebstrap --mode=root --variant=important --include="$(IFS=,; echo "${host[*]}"
 	--customize-hook='mkdir -p "$1/var/cache/servers/partial" "$1/var/cache/multipath/partial" "$1/var/cache/pacemaker/partial" "$1/var/cache/backup/partial"' \
 	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/servers" postgresql resource-agents' \
 	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/multipath" multipath-tools' \
-	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/pacemaker" pacemaker pacemaker-cli-utils resource-agents libxml2-utils sbd' \
+	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/pacemaker" pacemaker pacemaker-cli-utils resource-agents sbd' \
 	--customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qyd -o Dir::Cache::archives="$1/var/cache/backup" postfix bsd-mailx virtnbdbackup' \
 	--aptopt='APT::Install-Recommends "false"' --aptopt='Acquire::Languages "none"' "$release" "$tree"
 
