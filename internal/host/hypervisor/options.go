@@ -85,18 +85,16 @@ func migration(vm *conf.VM, persistent bool) (libvirt.DomainMigrateFlags, *libvi
 	return flags, params, nil
 }
 
-// wantedStreams returns the number of parallel streams that the options ask for, or autoStreams if the
-// number is to be chosen from the link's latency.
+// wantedStreams returns the number of streams that the options ask for. The default is one, because QEMU 7.2 can crash
+// if cmand exits during a parallel migration.
 func wantedStreams(flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) int {
 	switch {
 	case params.ParallelConnections > 0:
 		return params.ParallelConnections
 	case flags&libvirt.MIGRATE_PARALLEL != 0:
 		return defaultStreams
-	case flags&libvirt.MIGRATE_COMPRESSED != 0: // XBZRLE compression needs a single stream
-		return 1
 	}
-	return autoStreams
+	return 1
 }
 
 // withStreams sets n parallel connections in params and returns the matching flags. 0 turns parallel migration

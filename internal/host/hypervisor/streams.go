@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"libvirt.org/go/libvirt"
 
@@ -17,21 +16,11 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-const (
-	autoStreams    = 0 // choose the number of streams from the link's latency
-	defaultStreams = 4
-
-	// longRoundTrip is the latency at which sshd's window of 2 MiB limits a stream to 500 MiB/s.
-	longRoundTrip = 4 * time.Millisecond
-)
+const defaultStreams = 4
 
 // openStreams opens an SSH connection for each parallel migration stream, so that each has its own TCP
 // connection, cipher and sshd process. A single stream uses the tunnel's existing connection.
-func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
-	n := want
-	if link, ok := t.ssh.(interface{ RoundTrip() time.Duration }); ok && want == autoStreams && link.RoundTrip() >= longRoundTrip {
-		n = defaultStreams
-	}
+func (t *tunnel) openStreams(n int, dial func() (remote, error)) error {
 	if n < 2 {
 		return nil
 	}
@@ -42,7 +31,7 @@ func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
 	}
 	err := concurrently(logins...)
 	t.streams = slices.DeleteFunc(streams, func(r remote) bool { return r == nil })
-	if err != nil && want != autoStreams { // in automatic mode, continue with the successful logins
+	if err != nil {
 		return fmt.Errorf("cannot open %d parallel streams: %w", n, err)
 	}
 	return nil

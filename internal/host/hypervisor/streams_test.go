@@ -13,39 +13,28 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-type distant struct {
-	remote
-	rtt time.Duration
-}
-
-func (d distant) RoundTrip() time.Duration { return d.rtt }
-
 func TestStreamCount(t *testing.T) {
-	const lan, wan = 200 * time.Microsecond, 20 * time.Millisecond
 	for _, tt := range []struct {
 		options      string
-		rtt          time.Duration
 		logins, want int // that sshd accepts; -1: an error
 	}{
-		{"", lan, 9, 0},
-		{"", wan, 9, 4},
-		{"", wan, 0, 0},
-		{"--compressed", wan, 9, 0},
-		{"--parallel", lan, 9, 4},
-		{"--parallel", lan, 2, -1},
-		{"--parallel-connections=8", lan, 9, 8},
-		{"--parallel --parallel-connections 1", wan, 9, 0},
-		{"--parallel-connections 17", lan, 99, -1},
+		{"", 9, 0},
+		{"--compressed", 9, 0},
+		{"--parallel", 9, 4},
+		{"--parallel", 2, -1},
+		{"--parallel-connections=8", 9, 8},
+		{"--parallel --parallel-connections 1", 9, 0},
+		{"--parallel-connections 17", 99, -1},
 	} {
 		var logins atomic.Int32
-		tun := &tunnel{ssh: distant{rtt: tt.rtt}}
+		tun := &tunnel{}
 		flags, params, err := migration(&conf.VM{MigrateOptions: tt.options}, false)
 		if err == nil {
 			err = tun.openStreams(wantedStreams(flags, params), func() (remote, error) {
 				if int(logins.Add(1)) > tt.logins {
 					return nil, errors.New("too many logins")
 				}
-				return distant{}, nil
+				return &far{}, nil
 			})
 		}
 		if (err != nil) != (tt.want < 0) {

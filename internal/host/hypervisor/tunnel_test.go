@@ -65,7 +65,7 @@ func TestTunnelThatCannotBeOpened(t *testing.T) {
 				dialled = true
 				return &tt.far, nil
 			}
-			tun, err := h.openTunnel(t.Context(), t.Context(), ssh.Destination{Host: "host2"}, "web", autoStreams)
+			tun, err := h.openTunnel(t.Context(), t.Context(), ssh.Destination{Host: "host2"}, "web", 1)
 			if tun != nil || err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("openTunnel = %v, %v; want %q", tun, err, tt.want)
 			}

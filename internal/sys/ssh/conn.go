@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"time"
 
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/sys/proc"
 	"fangnetz/internal/sys/wait"
@@ -32,22 +30,6 @@ type Conn struct {
 
 // Detour returns the name at which the host was reached, if the requested one was unreachable, and otherwise "".
 func (c *Conn) Detour() string { return c.detour }
-
-// RoundTrip returns the lowest round-trip time that TCP has measured. It is 0 through a proxy.
-func (c *Conn) RoundTrip() (rtt time.Duration) {
-	tcp, ok := c.transport.Conn.(*net.TCPConn)
-	if !ok {
-		return 0
-	}
-	if raw, err := tcp.SyscallConn(); err == nil {
-		raw.Control(func(fd uintptr) {
-			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-				rtt = time.Duration(info.Min_rtt) * time.Microsecond
-			}
-		})
-	}
-	return rtt
-}
 
 // session opens a session and returns the connection that carries it. If sshd's MaxSessions is reached, it
 // opens an extra connection, which is closed together with c.

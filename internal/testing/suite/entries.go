@@ -188,8 +188,8 @@ func platformSetup(test string) []string {
 
 // notEmulated lists the unit tests whose system calls qemu-user does not implement.
 var notEmulated = []string{
-	// It truncates the socket options SO_PEERGROUPS and TCP_INFO.
-	"TestGroupsOfTheCallersProcessCount", "TestConfiguredAlgorithms",
+	// It truncates the socket option SO_PEERGROUPS.
+	"TestGroupsOfTheCallersProcessCount",
 	// It refuses to create PID namespaces.
 	"TestOtherNameSpacesAreLeftAlone", "TestUnkillableMachineEndsItsHost", "TestMachinesAreKilledWithoutFood",
 	"TestStuckCmandCostsItsMachines", "TestStuckCmandWithUnkillableMachineCostsItsHost",
