@@ -159,6 +159,16 @@ func TestRenamedVMIsSaved(t *testing.T) {
 	})
 }
 
+func TestVMInsideAServiceIsAnAlarm(t *testing.T) {
+	onBackupCluster(t, func(c backupCluster) {
+		const services = `<service name="plain" autostart="0"/><service name="app" autostart="0"%s><vm name="inner"/></service>`
+		c.update(withBackups(3, 2, savedVMs+fmt.Sprintf(services, "")))
+		c.wantAlarm("no current backup of service:app: service:app was not saved because vm-backup cannot save the VM inner")
+		c.update(withBackups(3, 3, savedVMs+fmt.Sprintf(services, ` backup="no"`)))
+		c.wantAlarm("")
+	})
+}
+
 func TestOverdueBackup(t *testing.T) {
 	onBackupCluster(t, func(c backupCluster) {
 		c.stayOff(35 * time.Hour)

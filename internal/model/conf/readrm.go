@@ -258,6 +258,7 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.number(e, "priority", &svc.Priority)
 	r.text(e, "anti_affinity", &svc.AntiAffinity.Group)
 	r.flag(e, "anti_affinity_strict", &svc.AntiAffinity.Strict)
+	r.optOut(e, "backup", &svc.NoBackup)
 	if svc.VM == nil {
 		return svc
 	}
@@ -282,7 +283,6 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.wholeSeconds(e, "fault_timeout", &vm.FaultTimeout)
 	r.convergence(e, &vm)
 	r.optOut(e, "balance", &vm.NoBalance)
-	r.optOut(e, "backup", &vm.NoBackup)
 	r.guest(e, &vm.Guest)
 	r.transport(e, &vm.Memory)
 	vm.Memory.Direct = vm.Memory.Direct && !vm.Tunnelled

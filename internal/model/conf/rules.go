@@ -236,6 +236,7 @@ var serviceAttributes = []Attribute{
 	{"after", Text, "", "", "Comma-separated full names of the services that start first, such as vm:dc,vm:db. An automatic start waits for those that are starting, until each is ready or its ready_timeout expires. A planned stop uses the reverse order. Unlike depend, it never stops a service or prevents a start.", Extension},
 	{"anti_affinity", Text, "", "", "Name of a group whose services run on different nodes whenever possible. This outranks the preferences of a failover domain, but not its restriction.", Extension},
 	{"anti_affinity_strict", Flag, "", "0", "Leave a service of the group stopped rather than let it share a node with another. If one member sets this, it applies to the whole group.", Extension},
+	{"backup", YesNo, "", "yes", "Whether the daily backup saves this VM, if the rm element names a directory. A VM inside a service is not saved. That raises an alarm, unless the service has backup=no.", Extension},
 }
 
 var vmAttributes = []Attribute{
@@ -245,7 +246,6 @@ var vmAttributes = []Attribute{
 	{"migrate_options", Text, "", "", "Options of virsh migrate, such as --bandwidth 100, --parallel (four streams) or --parallel-connections 8 (1 to 16). An unsupported option makes the migration fail.", RHCS},
 	{"migrate_max_downtime", Number, "ms", "2000", "Longest pause that a live migration may plan for its switchover. The allowed pause starts at 300 ms and rises only for a busy guest; see Migrations in cmand(8).", Extension},
 	{"balance", YesNo, "", "yes", "Whether balancing by load may migrate this VM.", Extension},
-	{"backup", YesNo, "", "yes", "Whether the daily backup saves this VM, if the rm element names a directory.", Extension},
 	{"migrate_auto_converge", YesNo, "", "yes", "Throttle the CPUs of a guest that changes its memory too quickly for a live migration.", Extension},
 	{"fault_timeout", Number, "s", "", "Overrides fault_timeout of the rm element for this VM. 0 means never.", Extension},
 	{"ready", "started|agent", "", "started", "When the VM is ready for the services that start after it: when QEMU runs, or when its guest agent has connected.", Extension},

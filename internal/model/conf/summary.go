@@ -164,14 +164,14 @@ func (s Service) properties() []property {
 		{key: "recovery", value: orDefault(s.Recovery, "restart")}, {key: "max_restarts", value: strconv.Itoa(s.MaxRestarts)},
 		{key: "restart_expire_time", value: sec(s.RestartExpire)}, {key: "depend", value: s.Depend}, {key: "depend_mode", value: s.DependMode},
 		{key: "anti_affinity", value: s.AntiAffinity.Group}, {key: "anti_affinity_strict", value: bit(s.AntiAffinity.Strict)},
-		{key: "priority", value: strconv.Itoa(s.Priority)}, {key: "after", value: strings.Join(s.After, ",")}}
+		{key: "priority", value: strconv.Itoa(s.Priority)}, {key: "after", value: strings.Join(s.After, ",")}, {key: "backup", value: yes(!s.NoBackup)}}
 	if vm := s.VM; vm != nil {
 		props = append(props, property{key: "xmlfile", value: vm.XMLFile}, property{key: "path", value: vm.Path}, property{key: "snapshot", value: vm.Snapshot},
 			property{key: "migrate", value: vm.Migrate}, property{key: "migrate_options", hidden: vm.MigrateOptions},
 			property{key: "tunnelled", value: yes(vm.Tunnelled)}, property{key: "migration_mapping", value: vm.Mapping}, property{key: "use_virsh", value: vm.UseVirsh},
 			property{key: "status_program", hidden: vm.StatusProgram}, property{key: "hypervisor", value: vm.Hypervisor},
 			property{key: "hypervisor_uri", value: vm.HypervisorURI}, property{key: "migration_uri", value: vm.MigrationURI}, property{key: "no_kill", value: yes(vm.NoKill)},
-			property{key: "fault_timeout", value: sec(vm.FaultTimeout)}, property{key: "balance", value: yes(!vm.NoBalance)}, property{key: "backup", value: yes(!vm.NoBackup)},
+			property{key: "fault_timeout", value: sec(vm.FaultTimeout)}, property{key: "balance", value: yes(!vm.NoBalance)},
 			property{key: "start timeout", value: sec(vm.StartTimeout)}, property{key: "stop timeout", value: sec(vm.StopTimeout)},
 			property{key: "migrate timeout", value: vm.migrateTimeoutText()}, property{key: "migrate_auto_converge", value: yes(!vm.NoAutoConverge)},
 			property{key: "migrate_max_downtime", value: strconv.FormatInt(vm.DowntimeLimit().Milliseconds(), 10)},
