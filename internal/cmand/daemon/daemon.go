@@ -19,6 +19,7 @@ import (
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/damage"
+	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/mirror"
@@ -138,7 +139,7 @@ type Watchdog interface {
 // Options holds the paths and drivers of a Daemon. Every driver is required, unless its comment says that it can be
 // nil.
 type Options struct {
-	Damage *damage.Reports // if nil, this node reports none
+	Damage *damage.Reports // this node's reports of damaged data
 
 	Config     string // path of cluster.conf
 	StateDir   string // directory for persistent state: claim.json, definitions, config, history
@@ -151,7 +152,7 @@ type Options struct {
 	Services   Services
 	Reset      func(why string) // see Executor.Reset
 	Watchdog   Watchdog         // nil in a single-node cluster
-	// Storage supervises DLM, shared volume groups and GFS2. If it is nil, they are not used.
+	// Storage supervises DLM, shared volume groups and GFS2.
 	Storage *storage.Supervisor
 	// SetDisarmed disarms the watchdog for maintenance mode, or arms it again. It records the setting in a
 	// file, from which a restarted cmand sets Self.Disarmed. It is nil without a Watchdog.
@@ -189,7 +190,7 @@ type Options struct {
 	Keyring Keyring
 	// FenceRunner runs fence agents for fence_node and fence_check.
 	FenceRunner FenceRunner
-	// Logins are those of the FenceRunner, which the members share. It may be nil.
+	// Logins are those of the FenceRunner, which the members share.
 	Logins *fence.Logins
 	// Audit tests BMCs and migration paths.
 	Audit AuditHost
@@ -219,16 +220,17 @@ type Options struct {
 	Persister Persister
 	// DiskMover checks disk moves.
 	DiskMover DiskMover
-	// Mirrors manages DRBD resources. New sets its Cluster. If it is nil, drbd="manage" has no effect.
+	// Mirrors manages DRBD resources. New sets its Cluster.
 	Mirrors *mirror.Keeper
-	// StartGuard is the libvirt hook. If it is nil, start_guard has no effect.
+	// StartGuard is the libvirt hook.
 	StartGuard *startguard.Guard
 	// LibvirtStatus is the directory in which libvirt describes its running domains. It may be empty.
 	LibvirtStatus string
-	// KeptLocks is hypervisor.Host.KeptLocks, Multipaths is storage.Multipaths, and Links is netlink.Read.
+	// KeptLocks is hypervisor.Host.KeptLocks, Multipaths is storage.Multipaths, Links is netlink.Read, and Mounts is HostMounts.
 	KeptLocks  func(ctx context.Context, vm string) error
 	Multipaths func(context.Context) ([]storage.Multipath, error)
 	Links      func() (netlink.Links, error)
+	Mounts     func() diskuse.Mounts
 	// Rebooter runs the upgrade hooks and reboots this host.
 	Rebooter Rebooter
 	// ReadHookLog returns the end of the output of the upgrade hooks.
@@ -320,10 +322,8 @@ func New(o Options, config string) *Daemon {
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, witness: o.Witness, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
 	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner, inquirer: o.Inquirer, witness: o.Witness, endClaim: o.EndClaim}
-	if o.Logins != nil {
-		o.Logins.Share = func(ctx context.Context, login fence.Login) {
-			l.broadcastUnreplicated(ctx, unreplicated{Login: &login})
-		}
+	o.Logins.Share = func(ctx context.Context, login fence.Login) {
+		l.broadcastUnreplicated(ctx, unreplicated{Login: &login})
 	}
 	d.auditor = newAuditor(&d.fenceCommands, o)
 	d.damage = &damageWatch{link: l, reports: o.Damage, keeper: d.executor.keeper, publish: d.amendAudit}
@@ -336,14 +336,14 @@ func New(o Options, config string) *Daemon {
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, keeper: d.executor.keeper, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Links: o.Links,
-		Resized: d.healthChecks.resized, HasReplicas: o.Mirrors != nil, Log: o.Log})}
+		Resized: d.healthChecks.resized, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Blocks: o.Blocks, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, active: []byte(config), storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	use := newDiskTracker(o, self, d.executor.Records)
 	d.holder = holder{link: l, dir: filepath.Join(o.RunDir, "holds"), disks: o.DiskMover}
 	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use, mirrors: o.Mirrors}
-	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
+	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, mounts: o.Mounts, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
 	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
 	d.executor.mayWait = func(ctx context.Context) (may bool) {
 		d.query(ctx, func() { may = d.core.StopsMayWait() })
@@ -354,9 +354,7 @@ func New(o Options, config string) *Daemon {
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	d.hardStops, d.deliveries = openHardStops(l, &o, d.history), deliveries{}
-	if o.Mirrors != nil {
-		o.Mirrors.Cluster = &mirrorLink{d: d}
-	}
+	o.Mirrors.Cluster = &mirrorLink{d: d}
 	d.executor.meter = &meter{Sizer: o.Sizer}
 	return d
 }
@@ -405,9 +403,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	for _, hold := range d.inherited {
 		go d.followHold(hold)
 	}
-	if d.o.StartGuard != nil {
-		d.files.Go(func() { d.keepGuard(inner) })
-	}
+	d.files.Go(func() { d.keepGuard(inner) })
 	d.wg.Go(func() { d.sender(inner) })
 	d.wg.Go(func() { d.watch(inner) })
 	d.files.Go(func() { d.begun(inner) })
@@ -424,16 +420,10 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.monitorLoad(inner) })
 	d.wg.Go(func() { d.followAlarms(inner) })
 	d.startAudits(inner)
-	if d.o.Mirrors != nil {
-		d.files.Go(func() { d.o.Mirrors.Run(inner) })
-	}
-	if d.o.Damage != nil {
-		d.files.Go(func() { d.damage.run(inner) })
-	}
-	if d.o.Storage != nil {
-		d.files.Go(func() { d.o.Storage.Run(inner, d) })
-		d.wg.Go(func() { d.pauseDLM(inner) })
-	}
+	d.files.Go(func() { d.o.Mirrors.Run(inner) })
+	d.files.Go(func() { d.damage.run(inner) })
+	d.files.Go(func() { d.o.Storage.Run(inner, d) })
+	d.wg.Go(func() { d.pauseDLM(inner) })
 	d.wg.Go(func() { d.override(inner, d.o.Override, d.o.RemovePipe, d.Watch) })
 	d.keepConfig(&d.files)
 	err := d.loop(inner)

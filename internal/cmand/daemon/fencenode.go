@@ -44,9 +44,6 @@ type fenceCommands struct {
 	checkingDevices atomic.Bool                                // whether fence_check is querying the devices from this node
 }
 
-// errNoRunner refuses a request for which this daemon has no driver.
-var errNoRunner = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not supported"}
-
 // byFenceNode is appended to the user's name in the history entries of fence_node.
 const byFenceNode = " (fence_node)"
 

@@ -21,7 +21,8 @@ import (
 // flushTime is how long a member may take to write what it has cached of a VM's devices.
 const flushTime = 2 * time.Second
 
-func hostMounts() diskuse.Mounts {
+// HostMounts reads the mount table of this host.
+func HostMounts() diskuse.Mounts {
 	table, _ := mounts.Active("") // /proc is always there
 	return diskuse.MountsIn(table)
 }
@@ -29,7 +30,7 @@ func hostMounts() diskuse.Mounts {
 // hostUses returns how this node still writes to the disks of some VMs that it does not run, by service. It first flushes
 // its cache, which can hold the writes of a killed QEMU or of a restore. A flush that does not end is a passive use.
 func (g *startGuard) hostUses(ctx context.Context, c *conf.Config, services ...string) map[string][]cluster.DeviceUse {
-	mounted, found := hostMounts(), map[string][]cluster.DeviceUse{}
+	mounted, found := g.mounts(), map[string][]cluster.DeviceUse{}
 	for i, uses := range wait.Map(services, len(services), func(service string) (uses []cluster.DeviceUse) {
 		vm := g.use.Of(ctx, c, service)
 		for _, d := range mounted.Of(vm) {

@@ -128,9 +128,6 @@ func (d *Daemon) answerMirror(ctx context.Context, q mirrorQuestion) {
 
 // FencePeer implements wire.StorageBackend.
 func (d *Daemon) FencePeer(ctx context.Context, r wire.FencePeerRequest) (wire.FencePeerAnswer, error) {
-	if d.o.Mirrors == nil {
-		return wire.FencePeerAnswer{}, nil
-	}
 	verdict, err := d.o.Mirrors.FencePeer(ctx, r.Resource)
 	return wire.FencePeerAnswer{Status: int(verdict)}, err
 }
@@ -140,7 +137,7 @@ func (d *Daemon) FencePeer(ctx context.Context, r wire.FencePeerRequest) (wire.F
 func (d *Daemon) awaitSync(ctx context.Context, limit time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for d.o.Mirrors != nil && !d.o.Mirrors.Raised(limited) {
+	for !d.o.Mirrors.Raised(limited) {
 		if wait.Sleep(limited, time.Second) != nil {
 			return errors.New("a DRBD resource has not come up; see drbdadm status")
 		}
@@ -157,7 +154,5 @@ func (d *Daemon) awaitSync(ctx context.Context, limit time.Duration) error {
 func (d *Daemon) leaveMirrors() {
 	ctx, cancel := context.WithTimeout(context.Background(), tasksTime)
 	defer cancel()
-	if d.o.Mirrors != nil {
-		d.o.Mirrors.Leave(ctx, d.core.HostShutsDown())
-	}
+	d.o.Mirrors.Leave(ctx, d.core.HostShutsDown())
 }

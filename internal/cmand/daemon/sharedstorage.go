@@ -33,10 +33,7 @@ func (d *Daemon) ReportStorage(report cluster.Storage) {
 // ControlStorage starts or stops clvmd or gfs2 on this node.
 func (d *Daemon) ControlStorage(ctx context.Context, r wire.StorageRequest) error {
 	service := storage.Service(r.Service)
-	switch {
-	case d.o.Storage == nil:
-		return errNoRunner
-	case !service.Valid() || r.Action != "start" && r.Action != "stop":
+	if !service.Valid() || r.Action != "start" && r.Action != "stop" {
 		return &wire.Refusal{Code: wire.BadRequest, Message: "expected the service clvmd or gfs2, and the action start or stop"}
 	}
 	d.log.Info("storage request", "service", service, "action", r.Action, "by", server.Caller(ctx))

@@ -32,8 +32,9 @@ const (
 // startGuard keeps a second guest off a VM's disks, whether cmand or another program starts it.
 type startGuard struct {
 	*link
-	hook    *startguard.Guard // may be nil
+	hook    *startguard.Guard
 	use     *diskuse.Tracker
+	mounts  func() diskuse.Mounts
 	libvirt Hypervisor
 	health  *health.Monitor
 	changes chan struct{} // signaled when a record or the configuration has changed
@@ -63,7 +64,7 @@ func (g *startGuard) keepGuard(ctx context.Context) {
 			vms = g.use.All(ctx, c, func(string) bool { return reread })
 			g.health.SetRivals(ctx, diskuse.AllRivals(vms))
 		}
-		if now := hostMounts(); due || !reflect.DeepEqual(now, mounted) {
+		if now := g.mounts(); due || !reflect.DeepEqual(now, mounted) {
 			mounted = now
 			g.health.SetMounts(ctx, mounted.Facts(vms))
 		}

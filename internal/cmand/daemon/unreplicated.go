@@ -162,7 +162,7 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	if q := what.HostUses; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerHostUses(ctx, *q) })
 	}
-	if q := what.Mirror; q != nil && q.On == d.self && d.o.Mirrors != nil {
+	if q := what.Mirror; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerMirror(ctx, *q) })
 	}
 	if q := what.Abort; q != nil && q.On == d.self {
@@ -170,7 +170,7 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 			d.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Problem: d.abortHere(ctx, q.Service, q.By)}})
 		})
 	}
-	if l := what.Login; l != nil && a.From != d.self && d.o.Logins != nil {
+	if l := what.Login; l != nil && a.From != d.self {
 		d.o.Logins.Note(*l)
 	}
 	if r := what.Answer; r != nil {

@@ -38,7 +38,6 @@ type Options struct {
 	Multipaths  func(context.Context) ([]storage.Multipath, error) // may be nil
 	Links       func() (netlink.Links, error)                      // may be nil
 	Resized     func(ctx context.Context, service string)          // called when a device of a service has a new size; may be nil
-	HasReplicas bool                                               // SetReplicas will be called
 	Log         *slog.Logger
 }
 
@@ -122,10 +121,10 @@ func (m *Monitor) SetMounts(ctx context.Context, mounts map[string]cluster.Servi
 	m.update(ctx, func() { m.mounts = mounts })
 }
 
-// AwaitFirst returns when the first results have been submitted, or after firstRoundWait.
+// AwaitFirst returns when the first results and replicas have been submitted, or after firstRoundWait.
 func (m *Monitor) AwaitFirst(ctx context.Context) {
 	deadline := time.Now().Add(firstRoundWait)
-	if sleep(ctx, firstRoundWait, m.firstRound) && m.o.HasReplicas {
+	if sleep(ctx, firstRoundWait, m.firstRound) {
 		sleep(ctx, time.Until(deadline), m.firstReplicas.Done())
 	}
 }

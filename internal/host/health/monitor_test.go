@@ -303,6 +303,7 @@ func TestGate(t *testing.T) {
 func TestAwaitFirstWaitsBriefly(t *testing.T) {
 	withHost(t, 2, func(h *host) { h.set(images, cluster.Hung); h.set(spare, cluster.Failing) }, func(h *host) {
 		began := time.Now()
+		h.SetReplicas(h.t.Context(), nil)
 		h.AwaitFirst(h.t.Context())
 		if r := h.replicated(); len(r.Problems) != 1 || time.Since(began) != firstRoundWait {
 			t.Errorf("problems = %v after %v", r, time.Since(began))

@@ -100,6 +100,7 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		c.boots++
 		n := &Node{cancel: cancel, ended: make(chan struct{})}
 		o := inertOptions()
+		addEmptyHost(&o, id, filepath.Join(c.dir, fmt.Sprint("root", id)))
 		o.Config, o.StateDir = c.ConfigFile(id), state
 		o.Self = local.Self{RunID: fmt.Sprint("boot", c.boots), BootID: fmt.Sprint("host", c.World.Boots(id))}
 		o.Channel, o.Fencer = c.Net.Join(id), c.World

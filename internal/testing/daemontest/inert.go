@@ -3,6 +3,7 @@ package daemontest
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"slices"
 	"time"
@@ -10,8 +11,14 @@ import (
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/audit"
+	"fangnetz/internal/host/damage"
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/mirror"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
@@ -47,10 +54,28 @@ func inertOptions() daemon.Options {
 		KeptLocks:     func(context.Context, string) error { return nil },
 		Multipaths:    func(context.Context) ([]storage.Multipath, error) { return nil, nil },
 		Links:         func() (netlink.Links, error) { return nil, errInert },
+		Mounts:        func() diskuse.Mounts { return nil },
 		ReadHookLog:   func() (string, error) { return "", errInert },
 		Override:      func(string) (daemon.Pipe, error) { return nil, errInert },
 		RemovePipe:    func(string) error { return nil },
 	}
+}
+
+// addEmptyHost adds the drivers that are concrete types. They run their real code on a host that has neither DRBD nor
+// DLM, and whose files are under root.
+func addEmptyHost(o *daemon.Options, id cluster.NodeID, root string) {
+	log := slog.New(slog.DiscardHandler)
+	o.Damage, o.Logins = &damage.Reports{StateDir: root}, &fence.Logins{}
+	o.StartGuard = &startguard.Guard{Root: root, RunDir: root, StateDir: root, Command: []string{"cmand"}}
+	o.Mirrors = &mirror.Keeper{Self: id, Log: log, System: mirror.System{ // without a resource, a Keeper calls nothing else
+		FilesStamp: func() string { return "" },
+		Config:     func(context.Context) ([]drbd.Resource, error) { return nil, nil },
+		Devices:    func(context.Context) ([]drbd.Device, error) { return nil, nil },
+		Marks:      func() map[string]*drbd.Mark { return nil },
+	}}
+	supervisor, report := storage.New(storage.Options{Host: storage.Host{Root: root, System: inert{}}, RunDir: root,
+		OnChange: func(storage.Service, bool) {}, Log: log}, &conf.Config{})
+	o.Storage, o.Self.Storage = supervisor, &report
 }
 
 // checkFile is a daemon.Validator that does not look at the host.
@@ -154,6 +179,14 @@ func (inert) DropBrokenCheckpoints(context.Context, string) string       { retur
 func (inert) PlanDiskMove(_ context.Context, _ string, mv cluster.DiskMove) (_ cluster.DiskMove, probe, probeXML string, _ error) {
 	return mv, "", "", errInert
 }
+
+// storage.System
+
+func (inert) Installed(string) bool                              { return false }
+func (inert) Run(context.Context, ...string) (string, error)     { return "", errInert }
+func (inert) PID(string) int                                     { return 0 }
+func (inert) Start(context.Context, []string, func() bool) error { return errInert }
+func (inert) Stop(context.Context, string) error                 { return errInert }
 
 // daemon.Rebooter
 
