@@ -22,7 +22,7 @@ func NewBackups(seed uint64) *Schedule {
 	p.settings = set
 	for _, c := range slices.Clone(p.Commands) {
 		if c.At > 5000 && r.IntN(2) == 0 {
-			p.add(c.At+pick(r, between(r, -20, 0), between(r, -3000, 3000)), "backup "+nodeName(pick(r, set.nodes...)))
+			p.add(c.At+pick(r, between(r, -20, 0), between(r, -3000, 3000)), "report-backups "+nodeName(pick(r, set.nodes...)))
 		}
 	}
 	return p
