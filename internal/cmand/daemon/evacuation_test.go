@@ -83,3 +83,22 @@ func TestShutdownWaitsForMigrations(t *testing.T) {
 		})
 	}
 }
+
+// A node sets its deadline before the cluster has heard that it leaves. Nothing may renew it while one VM migrates.
+func TestShutdownTimeoutCoversTheFirstMigration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := daemontest.New(t, 2)
+		defer c.Close()
+		c.Adjust = func(_ cluster.NodeID, o *daemon.Options) { o.Hypervisor = largeGuests{o.Hypervisor, 4 * time.Minute} }
+		c.World.Define("a", 1)
+		c.Write(strings.Replace(config(3, 1, `<vm name="a"/>`), "<rm>", `<rm shutdown_policy="migrate" shutdown_timeout="300">`, 1), 1, 2, 3)
+		c.Start(1, 2, 3)
+		c.Pass(time.Minute)
+		n := c.Node(1)
+		n.Shutdown()
+		<-n.Ended()
+		if on, boots := c.World.Running("a"); !errors.Is(n.Err, local.ErrLeft) || len(on) != 1 || on[0] == 1 || boots != 1 {
+			t.Errorf("Run = %v, and the VM runs on %v after %d boots; want ErrLeft and a migration", n.Err, on, boots)
+		}
+	})
+}

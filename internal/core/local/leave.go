@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // Leave starts a graceful departure: this node's services migrate or stop, as the shutdown policy says.
@@ -93,7 +94,7 @@ func (c *Core) setLeaveDeadline() {
 		}
 		if evacuating {
 			wait += rgmanager.LongestEvacuation
-		} else if m.MigratesFrom(c.local) {
+		} else if c.Conf().ShutdownPolicy == conf.ShutdownMigrate { // the manager may not know yet that this node leaves
 			wait += c.Conf().ShutdownTimeout
 		}
 	}
