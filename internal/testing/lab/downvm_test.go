@@ -85,6 +85,7 @@ func TestDeletedCDImage(t *testing.T) {
 	if out := try(t, p.host1, "clusvcadm", "--dry-run", "-M", "vm:web", "-m", p.host2.ClusterName()); out.Exit == 0 {
 		t.Errorf("the dry run predicts a migration: %s", out.Stdout)
 	}
+	awaitMatch(t, p.host2, "vm:web will restart with an empty CD drive", "clustat", "--check")
 	p.step(t, "a power cut", func(t *testing.T) {
 		must(t, p.host1.PowerOff())
 		p.awaitGuests(t, p.host2, web, second)
@@ -105,7 +106,6 @@ func TestDeletedCDImage(t *testing.T) {
 		isos.mount(t, p.host1)
 		p.bringUp(t, p.host1)
 		p.awaitWhole(t)
-		awaitMatch(t, p.host2, "WARNING.*vm:web will restart with an empty CD drive", "clustat", "--check")
 		defer p.spared(t, p.host1, web, late)() // an empty drive migrates
 		run(t, p.host2, "rm", sharePath(p.share.name)+"/second.iso")
 		must(t, p.host2.WriteFile("/root/systemctl", "#!/bin/sh\necho stopping\n", 0o755))

@@ -48,6 +48,7 @@ func TestNothingOutsideCostsTheNode(t *testing.T) {
 	if err := s.host1.WriteFile("/root/journal.py", journal, 0o644); err != nil {
 		t.Fatal(err)
 	}
+	must(t, s.host1.giveKey(t.Context()))
 	shell(t, s.host1, "setsid /usr/bin/python3 /root/journal.py </dev/null >/var/log/journal.err 2>&1 &")
 	if err := s.host2.Start(t.Context(), "cmand"); err != nil {
 		t.Fatal(err)
