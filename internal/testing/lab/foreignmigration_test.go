@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"fangnetz/internal/testing/prereq"
@@ -23,8 +24,19 @@ func TestOnlyTheClusterMigrates(t *testing.T) {
 	refused := func(from, to *Host) {
 		t.Helper()
 		run(t, from, "clusvcadm", "--sync", "vm:win")
-		for _, options := range []string{"--live", "--live --persistent --undefinesource", "--live --p2p", "--p2p --tunnelled"} {
-			wantFailure(t, from, migrate(options, to), "clusvcadm --migrate vm:win -m "+to.ClusterName())
+		remedy := "clusvcadm --migrate vm:win -m " + to.ClusterName()
+		for _, options := range []string{"--live", "--live --persistent --undefinesource"} {
+			wantFailure(t, from, migrate(options, to), remedy)
+		}
+		// virt-ssh-helper can drop the reply to the closing of a connection. With --p2p, libvirt then reports
+		// "End of file while reading data" instead of the first error, so the refusal is read from the target's log.
+		logged := func() int { return strings.Count(run(t, to, "cat", "/var/log/libvirtd.log"), remedy) }
+		for _, options := range []string{"--live --p2p", "--p2p --tunnelled"} {
+			before := logged()
+			wantFailure(t, from, migrate(options, to))
+			if logged() == before {
+				t.Fatalf("%s has logged no refusal of virsh migrate %s", to.Name, options)
+			}
 		}
 	}
 
