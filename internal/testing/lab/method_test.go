@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -151,7 +152,13 @@ func (r *methodRig) slowAgents(t *testing.T) {
 		}
 		return ""
 	})
-	hangs := time.Now()
+	// On a busy machine, this test notices the agent long after its start.
+	line := regexp.MustCompile(`time=(\S+) .*fencing node host1`).FindStringSubmatch(run(t, r.host2, "cat", "/var/log/cmand.log"))
+	if line == nil {
+		t.Fatal("host2 has not logged the fencing of host1")
+	}
+	hangs, err := time.Parse(time.RFC3339, line[1])
+	must(t, err)
 	eventually(t, 30*time.Second, "the agent and its child have ended", func() string {
 		if out := try(t, r.host2, append([]string{"kill", "-0"}, pids...)...); out.Exit == 0 || strings.Count(out.Stderr, "No such process") < 2 {
 			return "they live: " + out.Stderr
@@ -159,7 +166,7 @@ func (r *methodRig) slowAgents(t *testing.T) {
 		return ""
 	})
 	ended := time.Now()
-	if took := ended.Sub(hangs); took < 7*time.Second {
+	if took := ended.Sub(hangs); took < 8*time.Second {
 		t.Errorf("the agent that hangs ended after %s; want agent_timeout, 8 s", took)
 	}
 	awaitDark(t, 30*time.Second, r.host1)
