@@ -64,16 +64,16 @@ func (h *Host) Logs() string { return filepath.Join(h.lab.Logs, h.Name) }
 // return, sshd and libvirtd respond, and cmand has been started if [Host.Enable] enabled it.
 // PowerOn does not reboot a running host.
 func (h *Host) PowerOn(ctx context.Context) error {
+	h.boot.Lock() // a boot that a power cut has interrupted switches the supplies off when it fails
+	defer h.boot.Unlock()
 	h.mu.Lock()
 	h.setSupplies(true)
 	h.mu.Unlock()
 	return h.powerOn(ctx, 0)
 }
 
-// powerOn is PowerOn with a firmware delay between the power-on and the boot.
+// powerOn is PowerOn with a firmware delay between the power-on and the boot. The caller holds boot.
 func (h *Host) powerOn(ctx context.Context, firmware time.Duration) error {
-	h.boot.Lock()
-	defer h.boot.Unlock()
 	if h.On() {
 		return nil
 	}

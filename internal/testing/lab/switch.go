@@ -120,6 +120,8 @@ func (h *Host) supply(number int) {
 	h.mu.Unlock()
 	l := h.lab
 	l.wg.Go(func() {
+		h.boot.Lock()
+		defer h.boot.Unlock()
 		if err := h.powerOn(l.ctx, firmware); err != nil {
 			l.note(h, err)
 		}
