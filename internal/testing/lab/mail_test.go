@@ -165,7 +165,7 @@ func TestMailOfFailures(t *testing.T) {
 	t.Run("the mail server is on the host that fails", func(t *testing.T) {
 		for _, h := range c.Hosts {
 			must(t, h.WriteFile("/root/unqueued", fmt.Sprintf(unqueuedMail, c.host1.Address(Public)), 0o755))
-			shell(t, h, "sed 's,| mail -s,| /root/unqueued -s,' /etc/cluster/alert.d/mail >/root/copy && install /root/copy /etc/cluster/alert.d/unqueued")
+			shell(t, h, "sed 's,exec mail -s,exec /root/unqueued -s,' /etc/cluster/alert.d/mail >/root/copy && install /root/copy /etc/cluster/alert.d/unqueued")
 		}
 		// A new script gets the recent stops.
 		c.await(t, 1, "Subject: unqueued")
