@@ -19,6 +19,11 @@ type Chains struct {
 	Accepted bool `json:",omitempty"`
 }
 
+// IsZero makes empty maps encode like the missing ones of a decoded record, with which a new one is compared.
+func (c Chains) IsZero() bool {
+	return len(c.Backing) == 0 && len(c.Overlays) == 0 && c.QEMU == 0 && !c.Accepted
+}
+
 // NewerOverlay is the error for an image that a snapshot has continued without the cluster's knowledge.
 type NewerOverlay struct{ Image, Overlay string }
 

@@ -119,3 +119,10 @@ func TestMACsAtNextStart(t *testing.T) {
 		}
 	}
 }
+
+// A move that counts as a change makes an absent node wait for newer state.
+func TestEmptyChainsAreNoChange(t *testing.T) {
+	if read := (Record{Chains: Chains{Backing: map[string]string{}, Overlays: map[string]int64{}}}); !read.sameExceptNode(Record{}) {
+		t.Error("the record of a VM without disks differs from its stored copy")
+	}
+}
