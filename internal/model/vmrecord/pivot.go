@@ -73,8 +73,10 @@ func (s *Store) Pivoted() []string {
 	})
 }
 
-// SavePivots writes the pivots of a VM if they have changed. Only one goroutine may call it.
+// SavePivots writes the pivots of a VM if they have changed.
 func (s *Store) SavePivots(service string) error {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
 	s.mu.Lock()
 	p := s.pivots[service]
 	s.mu.Unlock()
@@ -159,6 +161,8 @@ func (k Keeper) noteUnseenPivots(svc conf.Service, local Local) {
 		covered := slices.ContainsFunc(domain.Disks[i].Chain()[1:], func(b domxml.Disk) bool { return b.Image() == d.Source })
 		if covered || slices.Contains(d.Backing, found.Image) {
 			k.Store.changePivots(svc.FullName(), func(p *pivots) { p.current = append(p.current, found) })
+			// The definition is archived next, and no later cmand examines it again. The daemon repeats a failed write.
+			_ = k.Store.SavePivots(svc.FullName())
 		}
 	}
 }

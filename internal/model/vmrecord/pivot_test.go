@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 )
@@ -41,5 +42,22 @@ func TestLostPivots(t *testing.T) {
 		if again := store.TakeLostPivots("vm:web", on(c.recorded)); len(again) > 0 {
 			t.Errorf("%s: %v is reported twice", name, again)
 		}
+	}
+}
+
+func TestUnseenPivotOutlastsARestart(t *testing.T) {
+	const snapshot = `<domain><devices><disk type='file' device='disk'><source file='/top'/>
+		<backingStore type='file'><source file='/base'/></backingStore><target dev='vda'/></disk></devices></domain>`
+	recorded := Record{UUID: "u", Definition: domainWith(t, "vda=/base").String(), Disks: []Disk{{Target: "vda", Source: "/base"}}}
+	k, host, svc := newKeeper(t, Record{UUID: "u", Definition: snapshot})
+	put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}, recorded)
+	v := put(t, k.Store, cluster.RecordVersion{Term: 2, Generation: 2, Holder: 2}, recorded)
+	if _, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, Quiet: true}); err != nil || !host.undefined {
+		t.Fatalf("Refresh: %v, undefined %v; want the leftover removed", err, host.undefined)
+	}
+	restarted, err := Open(k.Store.files, 1)
+	must(t, err)
+	if got, want := restarted.TakeLostPivots(service, recorded), []LostPivot{{"vda", "/top", "/base"}}; !slices.Equal(got, want) {
+		t.Errorf("the lost pivots are %v; want %v", got, want)
 	}
 }

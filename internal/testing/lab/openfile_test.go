@@ -167,6 +167,8 @@ func TestLostPivot(t *testing.T) {
 	shell(t, p.host1, snapshotTo("unseen", "other/unseen.top"))
 	must(t, p.host1.PowerOff())
 	setBMCs(t, true, p.host1)
+	// A health check can report the changed file before host1 is fenced, so wait for the failover of another guest.
+	writer{name: "unchanged", share: p.share}.awaitWrite(t, witnessDeadline, time.Now(), nil)
 	awaitStatus(t, p.host2, "commit.img of disk")
 	shell(t, p.host2, "set -e; clusvcadm -d vm:commit; cmand record restore --moved-disks vm:commit current; clusvcadm -e vm:commit")
 	for _, w := range p.guests {
