@@ -52,10 +52,11 @@ func backupCommand(p *paths) *cli.Command {
 	}}
 }
 
+// dueBackups omits a VM that is stopping, because its hold would delay the other VMs for up to half an hour.
 func dueBackups(st cluster.Status, byTimer bool) (due []string) {
 	for _, s := range st.Services {
 		recent := byTimer && time.Since(time.Unix(s.Backup.Began, 0)) < backupPause
-		if s.Backup.Since != 0 && s.Owner == st.Local && !recent {
+		if s.Backup.Since != 0 && s.Owner == st.Local && s.State != cluster.Stopping && !recent {
 			due = append(due, s.Name)
 		}
 	}
@@ -101,6 +102,7 @@ func (b backupRun) save(ctx context.Context, service string) (r cluster.BackupRe
 		return r, false
 	}
 	r = cluster.BackupResult{Service: service, Began: time.Now().Unix()}
+	fmt.Fprintf(b.log, "saving %s\n", service)
 	vm, tail := strings.TrimPrefix(service, "vm:"), proc.Tail(4<<10)
 	cmd := exec.Command("clusvcadm", "--hold", service, "--", b.script, vm, filepath.Join(b.status.BackupDir, vm))
 	cmd.Stdout, cmd.Stderr = b.log, io.MultiWriter(b.log, tail)

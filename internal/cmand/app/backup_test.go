@@ -60,7 +60,8 @@ func TestBackupOfAllVMs(t *testing.T) {
 	due, recent := cluster.Backup{Since: 1}, cluster.Backup{Since: 1, Began: time.Now().Add(-11 * time.Hour).Unix()}
 	services := []cluster.Service{
 		{Name: "vm:bad", Owner: 1, Backup: due}, {Name: "vm:moved", Owner: 1, Backup: due}, {Name: "vm:recent", Owner: 1, Backup: recent},
-		{Name: "vm:good", Owner: 1, Backup: due}, {Name: "vm:excluded", Owner: 1}, {Name: "vm:elsewhere", Owner: 2, Backup: due}}
+		{Name: "vm:good", Owner: 1, Backup: due}, {Name: "vm:excluded", Owner: 1}, {Name: "vm:elsewhere", Owner: 2, Backup: due},
+		{Name: "vm:stopping", Owner: 1, State: cluster.Stopping, Backup: due}}
 	const bad = "vm:bad=--hold vm:bad -- script bad /backup/bad [vm:moved]"
 	for timer, want := range map[string][]string{
 		"vm-backup.timer": {"[vm:bad]", bad, "[vm:good]", "vm:good= []"},
