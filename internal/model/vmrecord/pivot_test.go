@@ -49,11 +49,13 @@ func TestUnseenPivotOutlastsARestart(t *testing.T) {
 	const snapshot = `<domain><devices><disk type='file' device='disk'><source file='/top'/>
 		<backingStore type='file'><source file='/base'/></backingStore><target dev='vda'/></disk></devices></domain>`
 	recorded := Record{UUID: "u", Definition: domainWith(t, "vda=/base").String(), Disks: []Disk{{Target: "vda", Source: "/base"}}}
-	k, host, svc := newKeeper(t, Record{UUID: "u", Definition: snapshot})
+	k, _, svc := newKeeper(t, Record{UUID: "u", Definition: snapshot})
 	put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}, recorded)
 	v := put(t, k.Store, cluster.RecordVersion{Term: 2, Generation: 2, Holder: 2}, recorded)
-	if _, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, Quiet: true}); err != nil || !host.undefined {
-		t.Fatalf("Refresh: %v, undefined %v; want the leftover removed", err, host.undefined)
+	_, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, Quiet: true})
+	must(t, err)
+	if _, err := Read(k.Store.files, service, "local-1"); err != nil {
+		t.Fatalf("the definition was not archived: %v", err)
 	}
 	restarted, err := Open(k.Store.files, 1)
 	must(t, err)
