@@ -212,7 +212,9 @@ func TestCableUpgrade(t *testing.T) {
 		}
 		p.awaitShortLease(t, true)
 	})
-	p.harmless(t, "roll host1 back", func(t *testing.T) { change(t, p.host1, older); isolate(t, p.host1) })
+	// The last offer binds a host for some seconds after its rollback.
+	p.harmless(t, "roll host1 back", func(t *testing.T) { change(t, p.host1, older); time.Sleep(pastShortLease) })
+	p.harmless(t, "isolate the older host", func(t *testing.T) { isolate(t, p.host1) })
 	p.harmless(t, "isolate the newer host", func(t *testing.T) { isolate(t, p.host2) })
 	p.harmless(t, "roll host2 back", func(t *testing.T) { change(t, p.host2, older); time.Sleep(pastShortLease) })
 }
