@@ -13,7 +13,8 @@ func TestWitnessDisprovesOverrides(t *testing.T) {
 	const refusal = "still writes to the witness; repair the cluster network"
 	p := witnessPairIn(t, rack(t, 2, programs(t)...), "vm1", "vm2")
 	p.form(t)
-	winner, loser := p.host1, p.host2
+	winner := p.awaitWhole(t)
+	loser := p.other(winner)
 	p.place(t, winner, p.guests[0])
 	p.place(t, loser, p.guests[1])
 	setBMCs(t, false, p.Hosts...)
