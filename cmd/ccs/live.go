@@ -119,8 +119,8 @@ func (m *shellHost) script(ctx context.Context, text, stdin string) (string, err
 	return m.shell(ctx, text, stdin)
 }
 
-// activate activates an edit of the active configuration.
-func (l *live) activate(ctx context.Context, next []byte) error {
-	_, err := l.push(ctx, string(next), strconv.Itoa(l.config.Version))
+// activate activates an edit of version `base`, which must still be active.
+func (l *live) activate(ctx context.Context, base int, next []byte) error {
+	_, err := l.push(ctx, string(next), strconv.Itoa(base))
 	return err
 }

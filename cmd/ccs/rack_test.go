@@ -288,7 +288,7 @@ func (r *rack) Membership(context.Context) (cluster.VoteTable, error) {
 func (r *rack) Config(context.Context, int) (wire.ConfigText, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return wire.ConfigText{Text: []byte(r.active())}, nil
+	return wire.ConfigText{Version: versionOf(r.active()), Text: []byte(r.active())}, nil
 }
 
 func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {

@@ -186,7 +186,7 @@ func (c *command) dropNode(ctx context.Context, l *live, m cluster.Member, done 
 	if err != nil {
 		return err
 	}
-	if err := l.activate(ctx, next); err != nil {
+	if err := l.activate(ctx, active.Version, next); err != nil {
 		if !errors.As(err, new(*refused)) { // the update may have been made
 			*done = retirement{}
 		}
@@ -311,7 +311,7 @@ func (c *command) dropWitness(ctx context.Context, l *live) error {
 	if err != nil || next == nil {
 		return err
 	}
-	if err := l.activate(ctx, next); err != nil {
+	if err := l.activate(ctx, now.config.Version, next); err != nil {
 		return err
 	}
 	c.removeWitness(ctx, now.config, l.shellHost)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -52,7 +53,12 @@ func (s *setupCluster) Membership(context.Context) (cluster.VoteTable, error) {
 }
 
 func (s *setupCluster) Config(context.Context, int) (wire.ConfigText, error) {
-	return wire.ConfigText{Text: []byte(s.text)}, nil
+	return wire.ConfigText{Version: versionOf(s.text), Text: []byte(s.text)}, nil
+}
+
+func versionOf(text string) int {
+	_, rest, _ := strings.Cut(text, `config_version="`)
+	return conf.Atoi(rest)
 }
 
 func (s *setupCluster) Check(context.Context, []byte) (wire.CheckAnswer, error) {
@@ -73,7 +79,10 @@ func (s *setupCluster) Act(_ context.Context, a wire.Action) (wire.Answer, error
 	return wire.Answer{}, nil
 }
 
-func (s *setupCluster) Update(_ context.Context, _, _ string, text []byte) (wire.UpdateAnswer, error) {
+func (s *setupCluster) Update(_ context.Context, base, _ string, text []byte) (wire.UpdateAnswer, error) {
+	if version, err := strconv.Atoi(base); err == nil && version != versionOf(s.text) {
+		return wire.UpdateAnswer{Problem: "the text is based on version " + base}, nil
+	}
 	if !s.step("update") {
 		return wire.UpdateAnswer{Problem: "disk full"}, nil
 	}

@@ -216,7 +216,7 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 		}
 		effects := c.effects(ctx, l.client, l.text, next)
 		if err == nil && !c.q.has("dry-run") {
-			err = l.activate(ctx, next)
+			err = l.activate(ctx, l.config.Version, next)
 			if err != nil { // another update may still be in progress
 				wait.Sleep(ctx, 500*time.Millisecond+rand.N(time.Second))
 			}
