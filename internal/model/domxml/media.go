@@ -6,6 +6,10 @@ import (
 	"strings"
 )
 
+// LeftOut reports whether the drive of a running guest is empty because its start lacked the medium. libvirt then keeps
+// the startupPolicy, whereas virsh removes it with an ejected medium.
+func (d Disk) LeftOut() bool { return d.Image() == "" && d.Source.Policy != "" }
+
 // BootsFromDisk reports whether the firmware tries a hard disk before any drive that has a medium.
 func (d *Domain) BootsFromDisk() bool {
 	drives := slices.DeleteFunc(slices.Clone(d.Disks), func(e Disk) bool { return e.Image() == "" })
@@ -55,6 +59,7 @@ func (d *Document) Eject(images []string) (changed bool) {
 	for i, disk := range d.Disks {
 		if slices.Contains(images, disk.Image()) && d.Dispensable(disk) {
 			emptyDrive(d.disk(i))
+			child(d.disk(i), "source").CreateAttr("startupPolicy", "optional") // see Disk.LeftOut
 			changed = true
 		}
 	}

@@ -37,7 +37,7 @@ func TestEject(t *testing.T) {
 		}
 		drives := len(d.Disks)
 		changed := d.Eject([]string{"/iso", "/disk"})
-		if empty := d.Disks[drives-1].Image() == ""; changed != c.want || empty != c.want || len(d.Disks) != drives || c.want && d.Disks[0].Image() == "" {
+		if empty := d.Disks[drives-1].LeftOut(); changed != c.want || empty != c.want || len(d.Disks) != drives || c.want && d.Disks[0].Image() == "" {
 			t.Errorf("%s: Eject = %v, and leaves %s; want %v", name, changed, d, c.want)
 		}
 	}

@@ -31,13 +31,14 @@ func RunningDrives(live, configured *domxml.Document, previous []Drive) (drives 
 	for _, target := range slices.Compact(targets) {
 		d := Drive{Target: target, Live: live.Content(target), Named: configured.Content(target)}
 		at, seen := live.DiskIndex(target), slices.IndexFunc(previous, func(p Drive) bool { return p.Target == target })
+		leftOut := at >= 0 && live.Disks[at].LeftOut() // no change of the guest
 		switch {
 		case d.Live == d.Named, at >= 0 && live.Disks[at].Writable():
 		case seen < 0:
-			d.Changed = d.Live == domxml.NoMedium || d.Named == ""
+			d.Changed = d.Live == domxml.NoMedium && !leftOut || d.Named == ""
 		default:
 			before := previous[seen]
-			d.Changed = d.Live != before.Live || before.Changed && d.Named == before.Named
+			d.Changed = d.Live != before.Live && !leftOut || before.Changed && d.Named == before.Named
 		}
 		if d.Changed && at >= 0 {
 			d.XML = live.DiskXML(at)

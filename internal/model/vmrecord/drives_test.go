@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// withDrives builds a domain from drives such as "vda=/disk hdc=/cd.iso hdd= hde=/cd.iso,open". It boots from a CD first.
+// withDrives builds a domain from drives such as "vda=/disk hdc=/cd.iso hdd= hde=/cd.iso,open hdf=missing". It boots from a CD first.
 func withDrives(t *testing.T, drives string) *domxml.Document {
 	text := ""
 	for drive := range strings.FieldsSeq(drives) {
@@ -16,7 +16,9 @@ func withDrives(t *testing.T, drives string) *domxml.Document {
 		image, tray, _ := strings.Cut(rest, ",")
 		device := map[byte]string{'v': "disk", 'h': "cdrom"}[target[0]]
 		text += "<disk type='file' device='" + device + "'><target dev='" + target + "' tray='" + tray + "'/>"
-		if image != "" {
+		if image == "missing" {
+			text += "<source startupPolicy='optional'/>"
+		} else if image != "" {
 			text += "<source file='" + image + "'/>"
 		}
 		text += "</disk>"
@@ -44,6 +46,9 @@ func TestDrivesAtNextStart(t *testing.T) {
 		"ejected, and edited":        {[]string{"hdc= | hdc=/a", "hdc= | hdc=/b"}, "hdc=/b", "hdc=/b"},
 		"edited while it is down":    {[]string{"hdc= | hdc=/a"}, "hdc=/b", "hdc=/b"},
 		"edited, and edited back":    {[]string{"hdc= | hdc=/a", "hdc= | hdc=", "hdc= | hdc=/a"}, "hdc=/a", "hdc=/a"},
+		"missing at a start":         {[]string{"hdc=/a | hdc=/a", "hdc=missing | hdc=/a", "hdc=missing | hdc=/a"}, "hdc=/a", "hdc=/a"},
+		"missing at the first start": {[]string{"hdc=missing | hdc=/a"}, "hdc=/a", "hdc=/a"},
+		"changed, and missing":       {[]string{"hdc=/a | hdc=/a", "hdc=/b | hdc=/a", "hdc=missing | hdc=/a"}, "hdc=/a", "hdc="},
 		"changed":                    {[]string{"hdc=/a | hdc=/a", "hdc=/b | hdc=/a"}, "hdc=/a", "hdc=/b"},
 		"inserted":                   {[]string{"hdc= | hdc=", "hdc=/b | hdc="}, "hdc=", "hdc=/b"},
 		"inserted for the next boot": {[]string{"hdc= | hdc=", "hdc= | hdc=/a"}, "hdc=/a", "hdc=/a"},

@@ -107,6 +107,7 @@ func TestDeletedCDImage(t *testing.T) {
 		p.bringUp(t, p.host1)
 		p.awaitWhole(t)
 		awaitMatch(t, p.host2, "^ready", "sh", "-c", "clusvcadm --dry-run -M vm:web -m "+p.host1.ClusterName()+" >/dev/null && echo ready")
+		awaitMatch(t, p.host2, "WARNING.*vm:web will restart with an empty CD drive", "clustat", "--check")
 		defer p.spared(t, p.host1, web, late)() // an empty drive migrates
 		run(t, p.host2, "rm", sharePath(p.share.name)+"/second.iso")
 		must(t, p.host2.WriteFile("/root/systemctl", "#!/bin/sh\necho stopping\n", 0o755))

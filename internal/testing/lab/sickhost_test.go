@@ -212,6 +212,10 @@ func TestHungISOServer(t *testing.T) {
 		p.place(t, p.host1, web)
 		shell(t, p.host1, "clusvcadm -R vm:web")
 		wantOutput(t, p.host1, "virsh domblklist web", "web.iso")
+		p.place(t, p.host1, optional)
+		wantOutput(t, p.host1, "clusvcadm -R vm:optional >/dev/null && virsh domblklist optional", "web.iso")
+		shell(t, p.host1, `set -e; virsh change-media optional hdc --eject --force; clusvcadm --sync vm:optional; clusvcadm -R vm:optional
+			! virsh domblklist optional | grep web.iso`)
 	})
 }
 
