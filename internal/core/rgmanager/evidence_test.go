@@ -346,6 +346,24 @@ func TestManualStartOfAFailedVM(t *testing.T) {
 	}
 }
 
+// The search that follows virsh destroy cannot end while libvirt waits for the answer to virsh start.
+func TestManualStartDuringASearch(t *testing.T) {
+	c := newTrio(t, NewestProtocol)
+	c.step(Request{ID: "1", From: 1, Verb: cluster.Disable, Service: "vm:a"})
+	c.step(ManualStart{ID: "2", From: 1, Service: "vm:a"})
+	first := actionsOf[Find](c.Step(UnexpectedState{Node: 1, Service: "vm:a"}))
+	second := c.Step(ManualStart{ID: "3", From: 1, Service: "vm:a"})
+	if replies := actionsOf[Reply](second); len(first) != 3 || len(replies) != 1 || replies[0].Result != cluster.Success {
+		t.Fatalf("after the searches %v, the replies are %v; want Success", first, replies)
+	}
+	for _, f := range first {
+		c.step(c.answer(f))
+	}
+	if s := c.Services["vm:a"]; !s.MayRun.Has(1) || len(actionsOf[Find](second)) != 3 {
+		t.Errorf("vm:a may run on %v, and the start has caused %v; want node 1 and a new search", s.MayRun, second)
+	}
+}
+
 func TestManualStartOfAWaitingVM(t *testing.T) {
 	c := newTrio(t, NewestProtocol)
 	c.leave(false)

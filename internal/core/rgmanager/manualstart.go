@@ -53,6 +53,9 @@ func (m *Manager) manualStart(ev ManualStart) {
 	if s.suspect(ev.From); s.State == cluster.Disabled {
 		m.setUnmanagedOn(s, ev.From)
 	}
+	if s.Job != nil { // it is a search, and this node's answer may be from before the start
+		m.locate(s, finding, m.answering())
+	}
 	m.replyNow(&r, cluster.Success, s.Owner, "")
 }
 
@@ -109,6 +112,7 @@ func (m *Manager) manualStartRefusal(s *service, ev ManualStart) string {
 	failedHere := s.State == cluster.Failed && s.LastOwner == ev.From && m.protocol >= featureRepairStarts
 	atRest := s.State == cluster.Disabled || s.State == cluster.Stopped || failedHere
 	recordIsElsewhere := holder != ev.From && !m.VMRecords[s.name].Version.IsZero() && !m.holderMissing(s.name)
+	searchRefuses := s.Job != nil && m.protocol < featureRepairStarts
 	switch rival := m.DiskRival(s.name, ev.Rivals); {
 	case ev.Objection != "":
 		return place + "; " + ev.Objection
@@ -126,7 +130,7 @@ func (m *Manager) manualStartRefusal(s *service, ev ManualStart) string {
 		return place + ", but may be running on " + m.names(elsewhere) + "; see clustat"
 	case m.node(ev.From).Drained && m.protocol >= featureDrainedGuard:
 		return place + ", and " + here + " is drained; run 'clusvcadm --undrain " + here + "' first"
-	case !atRest || s.Job != nil || s.conf.VM == nil || !m.ready().Has(ev.From):
+	case !atRest || searchRefuses || s.conf.VM == nil || !m.ready().Has(ev.From):
 		return place + command
 	case recordIsElsewhere:
 		return place + ", and this node may lack its newest state" + command
