@@ -17,8 +17,11 @@ import (
 // pulseMargin allows for delays in qdiskd.
 const pulseMargin = 5 * time.Second
 
+// pulsePatience limits the wait for a slow witness, so that the refusal arrives before cman_tool gives up.
+const pulsePatience = 20 * time.Second
+
 // stillWrites reports whether the other node of a pair keeps writing to the witness. It waits until the heartbeat of a
-// node that was just switched off would have ended. An unreadable witness shows no heartbeat.
+// node that was just switched off would have ended. A witness that is unreadable for a lease shows no heartbeat.
 func stillWrites(ctx context.Context, w Witness, c *conf.Config) bool {
 	if !c.HasWitness() {
 		return false
@@ -85,8 +88,13 @@ func (q *voting) checkPeerOff(ctx context.Context, alone bool) error {
 	if !q.query(ctx, look) {
 		return errStopping
 	}
-	if overrides := absent != 0 && (alone || !quorate); overrides && stillWrites(ctx, q.witness, c) {
-		return disproved(wire.Invalid, c.NodeName(absent))
+	ctx, cancel := context.WithTimeout(ctx, pulsePatience)
+	defer cancel()
+	switch overrides := absent != 0 && (alone || !quorate); {
+	case !overrides || !stillWrites(ctx, q.witness, c):
+		return nil
+	case ctx.Err() != nil:
+		return &wire.Refusal{Code: wire.Invalid, Message: "the witness is slow or has just failed, and its last read showed " + c.NodeName(absent) + " running; try again in a minute"}
 	}
-	return nil
+	return disproved(wire.Invalid, c.NodeName(absent))
 }

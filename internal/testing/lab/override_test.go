@@ -46,7 +46,8 @@ func TestWitnessDisprovesOverrides(t *testing.T) {
 		p.awaitWhole(t)
 		split(t)
 		p.share.set(t, storageFailing, loser)
-		shell(t, loser, "cman_tool expected -e 1")
+		wantFailure(t, loser, "cman_tool expected -e 1", "the witness is slow or has just failed")
+		awaitScript(t, loser, "cman_tool expected -e 1")
 	})
 }
 
