@@ -162,6 +162,9 @@ func (s *Sim) becomesWhole(p *process, st *cluster.Status, name string) {
 		s.trace(0, "%s is whole again", name)
 		s.checkSettingsKept(shownService(st, name))
 		s.checkRecordKept(p, name)
+		if svc := shownService(st, name); svc != nil && svc.Owner != 0 {
+			s.noteAdoptedWrites(location{name, svc.Owner})
+		}
 	}
 	maps.DeleteFunc(s.disturbances, func(at scope, _ period) bool { return at.service == name })
 }
