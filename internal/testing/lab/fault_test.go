@@ -86,8 +86,8 @@ func (s *story) diskFull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shell(t, s.host2, "cp /etc/cluster/cluster.conf /root/kept && mount -t tmpfs -o size=16k small /etc/cluster && "+
-		"cp /root/kept /etc/cluster/cluster.conf && ! dd if=/dev/zero of=/etc/cluster/fill bs=1k count=64 2>/dev/null")
+	shell(t, s.host2, "cd /etc/cluster && mount -t tmpfs -o size=16k small /etc/cluster && "+
+		"cp -p cluster.conf authkey /etc/cluster/ && ! dd if=/dev/zero of=/etc/cluster/fill bs=1k count=64 2>/dev/null")
 	if err := s.host1.WriteFile("/root/next.conf", Article{Version: s.version + 1, Services: true}.Text(s.Hosts), 0o640); err != nil {
 		t.Fatal(err)
 	}
