@@ -79,7 +79,7 @@ func (last openDisks) compare(list func() ([]diskPath, error)) openDisks {
 		return now
 	}
 	again, err := list()
-	if steady := err == nil && slices.Equal(again, now.paths) && slices.Equal(qemuproc.OpenFiles(now.pid), now.files); !steady {
+	if steady := err == nil && slices.Equal(again, now.paths) && qemuproc.OpenFiles(now.pid).Same(now.files); !steady {
 		return openDisks{pid: last.pid, found: last.found}
 	}
 	return now

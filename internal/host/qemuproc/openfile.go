@@ -52,6 +52,12 @@ func OpenFiles(pid int) (files Files) {
 	return files
 }
 
+// Same reports whether two lists have the same files under the same descriptors. It ignores the names, because the
+// kernel marks a name as deleted when Compare finds that the server has replaced the file.
+func (files Files) Same(other Files) bool {
+	return slices.EqualFunc(files, other, func(a, b openFile) bool { return a.number == b.number && a.inode == b.inode })
+}
+
 // Compare tells whether the process has the file or device at a path open. It blocks while that storage hangs.
 //
 // Names prove nothing, because a file can be renamed, and QEMU has its own mount namespace. Nor does another file

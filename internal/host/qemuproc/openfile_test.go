@@ -35,3 +35,17 @@ func TestCompare(t *testing.T) {
 		f.Close()
 	}
 }
+
+func TestSameIgnoresNames(t *testing.T) {
+	f, err := os.Create(t.TempDir() + "/disk")
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := OpenFiles(os.Getpid())
+	if err := os.Remove(f.Name()); err != nil || !OpenFiles(os.Getpid()).Same(before) {
+		t.Errorf("the files differ after a deletion: %v", err)
+	}
+	if f.Close(); OpenFiles(os.Getpid()).Same(before) {
+		t.Error("the files are the same after one was closed")
+	}
+}

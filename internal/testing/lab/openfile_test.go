@@ -20,7 +20,7 @@ func TestReplacedImage(t *testing.T) {
 	replace := func(t *testing.T, script string) {
 		shell(t, h, script)
 		time.Sleep(2 * time.Second) // the copy falls behind
-		wantFailure(t, h, migrate)
+		wantFailure(t, h, migrate, "(still on the source): "+sharePath("pair")) // after an aborted switchover, QEMU would open the copy
 		awaitMatch(t, l.host2, "vm1.img was replaced", "clustat", "--check")
 		wantFailure(t, h, migrate+" --dry-run", "was replaced") // it uses the latest status check
 		wantOutput(t, h, "clusvcadm --dry-run -R vm:vm1 2>&1", "would lose the guest's data")
