@@ -20,7 +20,9 @@ func TestReplacedImage(t *testing.T) {
 	replace := func(t *testing.T, script string) {
 		shell(t, h, script)
 		time.Sleep(2 * time.Second) // the copy falls behind
-		wantFailure(t, h, migrate, "(still on the source): "+sharePath("pair")) // after an aborted switchover, QEMU would open the copy
+		wantFailure(t, h, migrate)
+		// After an aborted switchover, QEMU would open the copy.
+		wantOutput(t, h, "grep 'Migration of' /var/log/cmand.log | tail -n 1", "(still on the source): "+sharePath("pair"))
 		awaitMatch(t, l.host2, "vm1.img was replaced", "clustat", "--check")
 		wantFailure(t, h, migrate+" --dry-run", "was replaced") // it uses the latest status check
 		wantOutput(t, h, "clusvcadm --dry-run -R vm:vm1 2>&1", "would lose the guest's data")
