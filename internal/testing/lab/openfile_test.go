@@ -44,7 +44,7 @@ func TestReplacedImage(t *testing.T) {
 	l.step(t, "renamed during the transfer", func(t *testing.T) {
 		holdMigration(t, "vm1", h, l.host2, transfer)
 		shell(t, h, onServer+"cp -p vm1.img new; mv vm1.img old; mv new vm1.img")
-		awaitMatch(t, h, "aborted before the switchover.*was replaced", "cat", "/var/log/migrations.log") // the history has earlier aborts
+		awaitMatch(t, h, "aborted before the switchover.*was replaced", "clustat", "--history")
 		shell(t, h, onServer+"mv old vm1.img; virsh migrate-setspeed vm1 10000")
 		awaitScript(t, h, "clustat --check")
 	})

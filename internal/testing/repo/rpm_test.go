@@ -49,7 +49,7 @@ func TestRPMPackage(t *testing.T) {
 		{"unless all nodes are upgraded at once", `FANGNETZ_UPGRADE_ALL=1 ` + upgrade, ``, `try-restart cmand.service`, ``},
 		{"a removal stops and disables cmand, and keeps its state", `systemctl --quiet enable cmand; echo state >/var/lib/cmand/epoch; ` + remove +
 			`cat /var/lib/cmand/epoch; tail -1 /etc/sysconfig/cman.rpmsave; find /etc/systemd /usr/lib/systemd /usr/sbin -name 'cmand*'`,
-			`state\n#mine\n$`, `stop luci.service cmannotifyd.service cmand.service ricci.service\nsemodule -X 200 -r fangnetz\n`, ``},
+			`state\n#mine\n$`, `stop vm-backup.timer vm-backup.service luci.service cmannotifyd.service cmand.service ricci.service\nsemodule -X 200 -r fangnetz\n`, ``},
 		{"the removal has deleted only cmand's hooks", listHooks, `^(other\n){2}$`, ``, ``},
 		{"without SELinux, its tools are not run", `rm /etc/selinux/config; ` + install + remove, ``, ``, `semodule|restorecon`},
 	})
