@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
@@ -106,6 +107,8 @@ func TestFailoverPictures(t *testing.T) {
 	p.await(`document.body.innerText.includes("cannot be fenced")`)
 	p.shoot("/", "during")
 	c.World.Break(3, false)
+	p.await(`document.body.innerText.includes("fence device is unproven")`)
+	time.Sleep(time.Minute) // the failover waits for the deadline of node3
 	p.await(`/Restarted on.*vm:wiki/.test(document.body.innerText) && !document.body.innerText.includes("Not restarted")`)
 	p.shoot("/", "failover")
 	// The README has room only for the nodes and the services.
