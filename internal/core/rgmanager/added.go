@@ -59,6 +59,16 @@ func (m *Manager) unaskedNodes() (ids cluster.NodeIDs) {
 	return ids
 }
 
+// awaiting returns the added VMs that wait for a node.
+func (m *Manager) awaiting(id cluster.NodeID) (names []string) {
+	for _, s := range m.order {
+		if s.Unasked.Has(id) {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
 // unaskedAbsent returns the nodes for which an added VM waits, and which no search reaches.
 func (m *Manager) unaskedAbsent(s *service) cluster.NodeIDs {
 	return filter(s.Unasked, func(id cluster.NodeID) bool { return m.node(id).down() })

@@ -166,6 +166,17 @@ func TestAddedVMAwaitsAnAbsentNode(t *testing.T) {
 	}
 }
 
+func TestAwaitedNodeCannotBeRemoved(t *testing.T) {
+	c := newTrio(t, NewestProtocol)
+	c.leave(false)
+	c.addVM()
+	pair := *c.Conf()
+	pair.Nodes = pair.Nodes[:2]
+	if why := c.rejectReason(&pair); !strings.Contains(why, "may still be running vm:b") {
+		t.Errorf("the objection is %q; want one that names vm:b", why)
+	}
+}
+
 func TestAddedVMIsAdoptedBesideAnAbsentNode(t *testing.T) {
 	c := newTrio(t, NewestProtocol)
 	c.leave(false)

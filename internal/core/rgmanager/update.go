@@ -101,7 +101,7 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 		case !n.down():
 			return fmt.Sprintf("Cannot remove node %s: it is unreachable and not known to be powered off. Fence it first.", m.nodeName(id))
 		default:
-			if left := slices.Sorted(slices.Values(append(m.mayRunOn(id), m.holdingOrphans(id)...))); len(left) > 0 {
+			if left := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.mayRunOn(id), m.holdingOrphans(id), m.awaiting(id))))); len(left) > 0 {
 				return fmt.Sprintf("Cannot remove node %s: it left the cluster and may still be running %s. Let it rejoin, or power it off and run fence_ack_manual.",
 					m.nodeName(id), strings.Join(left, ", "))
 			}
