@@ -126,7 +126,12 @@ func (r *mirrorRig) returnEarly(t *testing.T) {
 	r.reconnectSwitch(t)
 	r.await(t, r.host2, bothReady)
 	r.wantOn(t, r.host2, "db")
-	r.wantStale(t, r.endSurvivor(t))
+	written := r.endSurvivor(t)
+	r.continueAlone(t, r.host2)
+	r.wantWaiting(t, r.host2, `\(may be old\|is outdated\)`) // host1 may have had the time to outdate the replica
+	if len(r.acks("web")) != written {
+		t.Fatal("web has written on a stale replica")
+	}
 }
 
 func (r *mirrorRig) returnEarlyWithCable(t *testing.T) {

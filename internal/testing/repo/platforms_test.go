@@ -69,7 +69,7 @@ func TestARM64Packages(t *testing.T) {
 		t.Error("the packages have no programs")
 	}
 	for _, program := range programs {
-		if filepath.Base(program) != "clulog" { // a script
+		if name := filepath.Base(program); name != "clulog" && name != "vm-backup" { // scripts
 			mustRun(t, "qemu-aarch64-static", "-L", "/var/cache/fangnetz-platforms/arm64", program, "--help")
 		}
 	}
