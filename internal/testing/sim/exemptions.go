@@ -523,14 +523,6 @@ var exemptions = []exemption{
 		applies: func(s *Sim, c subject) bool {
 			return c.host.shutdown && !isVM(c.service) && s.requests.mayHold(c.service, cluster.Freeze)
 		},
-	}, {
-		name: "stalled-fencer", from: []check{i20Harm},
-		reason: "A cmand that wakes from a stall finishes its wait for the watchdog of a node that has rejoined. The wait switches nothing off.",
-		ends:   "60 s after the stall",
-		applies: func(s *Sim, c subject) bool {
-			rejoined := c.host.proc != nil && c.host.proc.hasQuorum()
-			return c.operation == "watchdog" && rejoined && c.other.proc != nil && s.recent(c.other.proc.stalledUntil)
-		},
 	},
 
 	// I16 to I18, and drains.

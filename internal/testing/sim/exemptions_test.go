@@ -98,7 +98,7 @@ var rareExemptions = []string{
 	"setting-overwritten", "untraceable-restore", "image-name-overwritten", "paused-with-failing-probe", "host-shuts-down",
 	"restored-majority", "survivor-awaits-state", "stamp-not-read", "believed-off", "setting-outside-majority", "update-overwritten",
 	"higher-version-on-disk", "epoch-reused", "trapped-dependant", "storage-outlasts-unnoticed-outage",
-	"left-unheard", "stalled-fencer", "frozen-service-at-shutdown",
+	"left-unheard", "frozen-service-at-shutdown",
 }
 
 // checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests

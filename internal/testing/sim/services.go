@@ -75,7 +75,7 @@ var asVMs = strings.NewReplacer("<service ", "<vm ", `depend="service:`, `depend
 // resetForService is the reset by fault_fencing, which must cost no guest.
 func (h *host) resetForService(why string) {
 	h.s.trace(h.ID, "resets itself: %s", why)
-	h.s.checkFenced(h, h, "reset")
+	h.s.checkFenced(h, h)
 	h.cutPower()
 	h.s.after(between(h.rng, 5000, 40000), h.boot)
 }

@@ -87,8 +87,8 @@ func (h powerSwitch) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fenc
 }
 
 func (h powerSwitch) fabricFence(device string, victim *host, a rgmanager.Fence) error {
-	if a.Op != (rgmanager.Op{}) { // else an administrator runs fence_node
-		h.s.checkFenced(victim, h.host, device)
+	if a.Op != (rgmanager.Op{}) && device != "watchdog" { // neither fence_node, nor a wait that switches nothing off
+		h.s.checkFenced(victim, h.host)
 	}
 	act := func(hit *host) {
 		if manual := a.Op == (rgmanager.Op{}); manual || hit != victim { // not the cluster's decision
@@ -240,7 +240,7 @@ func (h powerSwitch) Evict(_ context.Context, id cluster.NodeID) error {
 	if !h.reaches(victim) {
 		return errSilent
 	}
-	h.s.checkFenced(victim, h.host, "evict")
+	h.s.checkFenced(victim, h.host)
 	victim.loseRing()
 	return nil
 }
