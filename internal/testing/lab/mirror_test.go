@@ -153,7 +153,10 @@ const killDaemon = "pkill -KILL -o -x cmand; sleep 1; NOTIFY_SOCKET=/run/notify 
 func (r *mirrorRig) loseLinkAndDaemon(t *testing.T) {
 	r.link(t, false)
 	r.sh(t, r.host1, "pkill -KILL -o -x cmand; drbdadm disconnect --force web; drbdadm connect web; sleep 2; NOTIFY_SOCKET=/run/notify /etc/rc.boot cmand")
-	r.cutAndContinue(t)
+	r.wantOn(t, r.host1, "web")
+	r.wantOn(t, r.host2, "db")
+	r.sh(t, r.host2, "drbdadm dstate web | grep ^Outdated")
+	r.sh(t, r.host1, "fails . drbdadm primary db") // it is outdated, or host2 has listed it as stale while cmand was down
 }
 
 func (r *mirrorRig) startByHand(t *testing.T) {
