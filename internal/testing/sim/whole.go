@@ -160,9 +160,10 @@ func (s *Sim) becomesWhole(p *process, st *cluster.Status, name string) {
 		s.checkMaintenanceKept(p.core.Manager())
 	} else {
 		s.trace(0, "%s is whole again", name)
-		s.checkSettingsKept(shownService(st, name))
+		svc := shownService(st, name)
+		s.checkSettingsKept(svc)
 		s.checkRecordKept(p, name)
-		if svc := shownService(st, name); svc != nil && svc.Owner != 0 {
+		if svc != nil && svc.Owner != 0 {
 			s.noteAdoptedWrites(location{name, svc.Owner})
 		}
 	}
