@@ -193,7 +193,7 @@ func TestFailedRecovery(t *testing.T) {
 		shell(t, p.host1, "touch /run/unstoppable && rm /run/app")
 		awaitMatch(t, p.host2, announced, "clustat", "--check")
 		awaitStatus(t, p.host2, `"command": "clusvcadm --shutdown service:app"`)
-		try(t, p.host2, "clusvcadm", "-d", "service:app")
+		try(t, p.host2, "clusvcadm", "--shutdown", "service:app")
 		time.Sleep(75 * time.Second)
 		shell(t, p.host1, "rm /run/unstoppable && clusvcadm -d app && clusvcadm -e app")
 		p.wantOnlyOn(t, "web", p.host1, 1)
