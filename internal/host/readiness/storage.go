@@ -208,7 +208,7 @@ func (c *vmCheck) isOldCopy(ctx context.Context, name string, d domxml.Disk, l s
 		remedy = "lsblk -s -o +WWN " + path + " # " + vmrecord.Remedy(service, err)
 	case errors.As(err, new(vmrecord.SmallerDevice)):
 		remedy = "lsblk -s -b " + path + " # " + vmrecord.Remedy(service, err)
-	case errors.As(err, new(vmrecord.OtherShare)):
+	case errors.As(err, new(vmrecord.OtherShare)), errors.As(err, new(vmrecord.LocalCopy)):
 		remedy = "findmnt -T " + path + " # " + vmrecord.Remedy(service, err)
 	}
 	c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, causeOtherCopy, err)

@@ -69,6 +69,8 @@ type Location struct {
 	// Local describes the storage if it is known to be inaccessible to other nodes. Otherwise it is
 	// empty.
 	Local string
+	// Origin identifies the image if Local is set.
+	Origin vmrecord.Origin
 	// Unshareable is the reason why two nodes cannot have the disk open during a live migration, or nil.
 	Unshareable error
 	// Device is the identity of a block device, also of a logical volume that is not active.

@@ -35,6 +35,7 @@ func (blockDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locati
 	}
 	if isLocal(device, blockdev.Numbered(s.Root, s.mountOf("/").Number)) {
 		l.Local = "the local disk /dev/" + disksOf(device)[0].Name()
+		l.Origin = onThisHost(string(l.Device))
 	}
 	return l, true
 }

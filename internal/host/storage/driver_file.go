@@ -52,6 +52,7 @@ func (fileDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locatio
 	}
 	if l.Readable && slices.Contains(localFileSystems, file.mount.Type) {
 		l.Local = "the local file system " + file.mount.Point + " (" + file.mount.Type + ")"
+		l.Origin = s.originOf(ctx, file)
 	}
 	if l.Readable && d.Writable() {
 		l.Share = s.shareOf(ctx, file)

@@ -3,7 +3,11 @@ package storage
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
@@ -17,7 +21,7 @@ func (l Location) ImageStorage() (p vmrecord.ImageStorage) {
 	case replicated:
 		p.Kind = vmrecord.ReplicatedStorage
 	case l.Local != "":
-		return vmrecord.ImageStorage{Kind: vmrecord.LocalStorage, Device: l.Device}
+		return vmrecord.ImageStorage{Kind: vmrecord.LocalStorage, Device: l.Device, Origin: l.Origin}
 	case len(l.Targets) > 0 || l.Device != "":
 		p.Kind, p.Size, p.Share = vmrecord.SharedStorage, l.Size, l.Share
 	}
@@ -39,4 +43,22 @@ func (s *Survey) ImageStorage(ctx context.Context, path string) (vmrecord.ImageS
 		return vmrecord.ImageStorage{}, errors.Join(l.Err, ctx.Err())
 	}
 	return l.ImageStorage(), nil
+}
+
+// onThisHost returns the origin of a local image.
+func onThisHost(identity string) vmrecord.Origin {
+	host, _ := os.Hostname() // without it, the origin is unknown
+	return vmrecord.Origin{Host: host, Identity: identity}
+}
+
+// originOf identifies a file on a local file system. Its identity is empty if that fails.
+func (s *Survey) originOf(ctx context.Context, f file) vmrecord.Origin {
+	identity, _ := guard(ctx, s, mountTarget(f.mount, f.path, false), s.Limit, func() (string, error) {
+		var st unix.Statx_t
+		if err := unix.Statx(unix.AT_FDCWD, s.Root+f.path, 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
+			return "", err
+		}
+		return fmt.Sprintf("%d %d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec), nil
+	})
+	return onThisHost(identity)
 }

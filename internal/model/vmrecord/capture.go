@@ -169,7 +169,7 @@ func (r Record) withoutNode() Record {
 			s.Modified = 0
 		}
 	}
-	r.File.Node, r.Chains.QEMU = 0, 0
+	r.File.Node, r.Chains.QEMU, r.Storage = 0, 0, r.Storage.withoutHosts()
 	return r
 }
 

@@ -32,6 +32,8 @@ type ImageStorage struct {
 	// Size is that of a shared block device, in bytes. Releases before 0.9 write neither this field nor Share.
 	Size  int64 `json:",omitempty"`
 	Share Share `json:",omitzero"`
+	// Origin is set for local storage. Releases before 0.12 do not write it.
+	Origin Origin `json:",omitzero"`
 	// NotOpen is set if the VM runs on this node, but not on the file that was found. It is not stored.
 	NotOpen bool `json:"-"`
 }
@@ -47,8 +49,10 @@ func (p ImageStorage) spansNodes() bool {
 // the name of a device can mean another one on each node and in each boot.
 type StorageMap map[string]ImageStorage
 
-// Guarded reports whether a local file in the place of an image would be an old copy.
-func (ps StorageMap) Guarded(image string) bool { return ps[image].spansNodes() }
+// Guarded reports whether a local file in the place of an image can be an old copy.
+func (ps StorageMap) Guarded(image string) bool {
+	return ps[image].spansNodes() || ps[image].Origin.Host != ""
+}
 
 // Devices returns the identities that a start compares, by image.
 func (ps StorageMap) Devices() map[string]string {
@@ -95,6 +99,8 @@ func Remedy(service string, err error) string {
 		return "start the node that ran the VM last, or name the snapshot in the definition, or, only to discard its writes, run: " + MovedCommand(service)
 	case errors.As(err, new(OtherBacking)):
 		return "put the former file back, or, only if this one has the same data, run: " + MovedCommand(service)
+	case errors.As(err, new(LocalCopy)):
+		return "start the VM on that host, or, only if this copy is current, run here: " + MovedCommand(service)
 	case errors.As(err, new(OtherShare)):
 		return "mount the VM's share and correct /etc/fstab, or, only if this copy is current, run: " + MovedCommand(service)
 	}
@@ -105,6 +111,7 @@ func Remedy(service string, err error) string {
 func (ps StorageMap) Check(image string, found ImageStorage) error {
 	switch recorded := ps[image]; {
 	case !recorded.spansNodes():
+		return recorded.Origin.check(image, found.Origin)
 	case recorded.Device.Differs(found.Device):
 		return OtherDevice{image, recorded.Device, found.Device}
 	case found.Kind == LocalStorage:
@@ -112,7 +119,6 @@ func (ps StorageMap) Check(image string, found ImageStorage) error {
 	default:
 		return recorded.checkSameDisk(image, found)
 	}
-	return nil
 }
 
 // MovedCommand returns the commands with which an administrator says that a VM's disks were moved to local storage,
@@ -126,7 +132,7 @@ func MovedCommand(service string) string {
 func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, fileTime)
 	defer cancel()
-	storage, complete := StorageMap{}, true
+	storage := StorageMap{}
 	maps.Copy(storage, local.Storage)
 	media := local.media()
 	if local.Running {
@@ -139,16 +145,7 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 			return !slices.ContainsFunc(local.Disks, uses) && !slices.Contains(kept, image)
 		})
 	}
-	for _, d := range local.Disks {
-		if storage.Guarded(d.Source) {
-			continue
-		}
-		if found, err := k.Host.Locate(ctx, svc, d.Source); err != nil {
-			complete = false
-		} else if found.Kind != "" {
-			storage[d.Source] = found.placeOnly()
-		}
-	}
+	complete = k.learnPlaces(ctx, svc, *local, storage)
 	k.followDisks(ctx, svc, local.Disks, storage, local.Running)
 	local.Storage = storage
 	k.learnDevices(ctx, svc, &local.Record)

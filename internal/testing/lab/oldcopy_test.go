@@ -1,11 +1,13 @@
 package lab
 
 import (
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/testing/prereq"
 )
 
@@ -96,4 +98,46 @@ func TestOldCopy(t *testing.T) {
 		t.Fatalf("the VM was enabled on the local file: %s", out.Stdout)
 	}
 	shell(t, l.host2, "set -e; clusvcadm -d vm:moved; cmand record restore --moved-disks vm:moved current; clusvcadm -e vm:moved; clusvcadm -R vm:moved")
+}
+
+// TestLocalCopy has guests whose disks were never shared, and a second host with an old file of the same name.
+func TestLocalCopy(t *testing.T) {
+	prereq.Long(t)
+	l := newOutageLab(t, 2)
+	web, unused := l.guest(t, writer{name: "web"}), l.guest(t, writer{name: "unused"})
+	for _, w := range l.guests {
+		for _, h := range l.Hosts {
+			shell(t, h, fmt.Sprintf("set -e; mkdir -p %s; cp %s/%s/data/%[3]s.img %[1]s", sharePath(w.share.name), SharedDir, w.name))
+		}
+	}
+	l.shares, l.guests = nil, nil // no host mounts them
+	l.form(t, "")
+	const cause = "is a local copy, but the VM's disk is on host1"
+	wantOff := func(h *Host, w writer) {
+		t.Helper()
+		if n := h.Signal(0, QEMU(w.name)); n != 0 {
+			t.Fatalf("%s runs on the old copy of %s", w.name, h.Name)
+		}
+	}
+
+	try(t, l.host1, "clusvcadm", "-e", "vm:unused", "-m", l.host2.ClusterName())
+	wantOff(l.host2, unused)
+	run(t, l.host1, "clusvcadm", "-d", "vm:unused")
+
+	enable(t, l.host1, web.name)
+	run(t, l.host1, "clusvcadm", "--sync", "vm:web")
+	if out := try(t, l.host1, "clusvcadm", "-r", "vm:web"); out.Exit == 0 || l.host1.Signal(0, QEMU(web.name)) != 1 {
+		t.Fatalf("the relocation: exit status %d, %s", out.Exit, out.Stdout)
+	}
+
+	// A restore on the VM's own host needs no command.
+	shell(t, l.host1, fmt.Sprintf("set -e; clusvcadm -d vm:web; cp -p %s %[1]s.new; mv %[1]s.new %[1]s; clusvcadm -e vm:web; clusvcadm --sync vm:web", web.image()))
+
+	allSucceed(t, l.host1.PowerOff())
+	l.awaitIncident(t, web, cause)
+	wantOff(l.host2, web)
+	shell(t, l.host2, "set -e; "+vmrecord.MovedCommand("vm:web")+"; clusvcadm -R vm:web")
+	if n := l.host2.Signal(0, QEMU(web.name)); n != 1 {
+		t.Errorf("%d QEMUs run on the accepted copy; want 1", n)
+	}
 }
