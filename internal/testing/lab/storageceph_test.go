@@ -91,22 +91,25 @@ func (c cephServer) awaitWrite(t *testing.T, what string, want func(writerSector
 	return s
 }
 
-// storageGuideBlocks returns the three code blocks of a section of docs/storage.md.
-func storageGuideBlocks(t *testing.T, heading string) (first, second, third string) {
+// storageGuideBlocks returns the code blocks of a section of docs/storage.md.
+func storageGuideBlocks(t *testing.T, heading string, want int) (blocks []string) {
 	text, err := os.ReadFile("../../../docs/storage.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the section %q has %d code blocks; want 3", heading, len(blocks))
+	for _, found := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		blocks = append(blocks, found[1])
 	}
-	return blocks[0][1], blocks[1][1], blocks[2][1]
+	if len(blocks) != want {
+		t.Fatalf("the section %q has %d code blocks; want %d", heading, len(blocks), want)
+	}
+	return blocks
 }
 
 // startCephCluster follows the guide, and returns the key of its client.
 func startCephCluster(t *testing.T, l *Lab, c cephServer, monitor, rm string) (key string) {
-	admin, node, disk := storageGuideBlocks(t, "Ceph RBD")
+	blocks := storageGuideBlocks(t, "Ceph RBD", 3)
+	admin, node, disk := blocks[0], blocks[1], blocks[2]
 	disk = regexp.MustCompile(`\s*<host name='mon[23].*`).ReplaceAllString(strings.Replace(disk, "mon1.example.com", monitor, 1), "")
 	image := make([]byte, 1<<20)
 	copy(image, writerCode)

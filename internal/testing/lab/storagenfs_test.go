@@ -63,14 +63,20 @@ func smallWriterVM(disk string) string {
 ` + disk + `<target dev="hda" bus="ide"/></disk></devices></domain>`
 }
 
+// nfsGuide returns the lines that docs/storage.md adds to /etc/exports and /etc/fstab.
+func nfsGuide(t *testing.T) (exports, fstab string) {
+	blocks := storageGuideBlocks(t, "NFS", 2)
+	return blocks[0], blocks[1]
+}
+
 // formOnNFS starts a cluster whose nfsVM has its image on the server host1. Each host runs `prepare` before cmand.
 func (r *sanRig) formOnNFS(t *testing.T, config, prepare string) {
-	exports, fstab, driver := storageGuideBlocks(t, "NFS")
+	exports, fstab := nfsGuide(t)
 	_, exportOptions, _ := strings.Cut(strings.TrimSuffix(exports, ")\n"), "(")
 	r.check(t, r.host1.WriteFile("/root/vm1.img", string(writerImage(t)), 0o644))
 	for _, h := range r.Hosts {
 		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", config, 0o640))
-		r.check(t, h.WriteFile("/root/vm1.xml", smallWriterVM(`<disk type="file">`+strings.Replace(driver, "qcow2", "raw", 1)+`<source file="/srv/images/vm1.img"/>`), 0o644))
+		r.check(t, h.WriteFile("/root/vm1.xml", smallWriterVM(`<disk type="file"><driver name="qemu" type="raw" cache="none"/><source file="/srv/images/vm1.img"/>`), 0o644))
 		r.check(t, h.PowerOn(t.Context()))
 	}
 	for _, h := range r.Hosts {

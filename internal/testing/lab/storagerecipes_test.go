@@ -40,7 +40,7 @@ func TestStorageNewNAS(t *testing.T) {
 	prereq.Long(t)
 	p, nas := newNFSPair(t, inLibvirt)
 	nodes, began := p.Hosts[:2], time.Now()
-	_, fstab, _ := storageGuideBlocks(t, "NFS")
+	_, fstab := nfsGuide(t)
 	mount := func(h *Host, share, point string) {
 		t.Helper()
 		p.sh(t, h, fmt.Sprintf("mkdir -p %[3]s; echo %[1]s:%[2]s %[3]s nfs %[4]s >/etc/fstab; mount %[3]s", nas.Address(Public), share, point, strings.Fields(fstab)[3]))

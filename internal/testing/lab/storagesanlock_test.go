@@ -24,7 +24,8 @@ busybox sh -c 'until [ -e /dev/dm-0 ]; do sleep 0.1; done; ln -s ../dm-0 /dev/ma
 func TestStorageSanlock(t *testing.T) {
 	prereq.Long(t)
 	r := newSlowedSANRig(t, 2, 2) // most of the test is the wait for the lease
-	settings, _, create := storageGuideBlocks(t, "Shared LVM with sanlock")
+	blocks := storageGuideBlocks(t, "Shared LVM with sanlock", 3)
+	settings, _, create := blocks[0], blocks[1], blocks[2]
 	for _, h := range r.Hosts {
 		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", r.QEMUClusterConf(`<rm><vm name="vm1" xmlfile="/root/vm1.xml" autostart="0"><action name="stop" timeout="1"/></vm></rm>`), 0o640))
 		r.check(t, h.WriteFile("/root/vm1.xml", oneDiskVM("vm1", "block", `dev="/dev/vg/vm1"`), 0o644))

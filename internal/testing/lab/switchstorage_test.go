@@ -118,7 +118,7 @@ func newNFSPair(t *testing.T, source vmSource) (storagePair, *Host) {
 		return all[len(all)-1].boot, all[len(all)-1].count
 	}}
 	r.check(t, nas.WriteFile("/root/vm1.img", string(writerImage(t)), 0o644))
-	_, fstab, _ := storageGuideBlocks(t, "NFS")
+	_, fstab := nfsGuide(t)
 	prepare := fmt.Sprintf("modprobe nfsv4; mkdir -p /srv/images; echo %s:/ /srv/images nfs %s >/etc/fstab; %s", nas.Address(Public), strings.Fields(fstab)[3], mounts.RecoverLocksCommand)
 	p.start(t, "/srv/images/witness", `<disk type="file">`+pausingDriver+`<source file="/srv/images/vm1.img"/>`, prepare, func() {
 		r.await(t, r.host1, "clustat --json | grep '/srv/images is not mounted'")
