@@ -219,6 +219,9 @@ func (k Keeper) learnDevices(ctx context.Context, svc conf.Service, r *Record) {
 			storage[image] = found.placeOnly()
 		}
 	}
+	if !r.HasRun() && !r.Chains.Accepted { // its first start can be on another node
+		k.claimLocalImages(ctx, svc, *r, storage)
+	}
 	r.Storage = storage
 }
 

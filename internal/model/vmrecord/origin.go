@@ -30,34 +30,39 @@ func (o Origin) check(image string, found Origin) error {
 	return LocalCopy{image, o.Host}
 }
 
-// learnPlaces adds the places of the disks that are not known to span nodes. It reports false if some storage did not
-// respond. A stopped VM keeps the origin of its disks, and gets none after an administrator has accepted a copy.
+// learnPlaces adds the places of the VM's disks that are not known to span nodes. It reports false if some storage did
+// not respond. A stopped VM keeps the origin of its disks, and gets none after an administrator has accepted a copy.
 func (k Keeper) learnPlaces(ctx context.Context, svc conf.Service, local Local, storage StorageMap) (complete bool) {
-	var images []string
-	for _, d := range local.Disks {
-		images = append(images, d.Source)
-	}
-	if !local.HasRun() { // its first start can be on another node
-		images = slices.Sorted(maps.Values(local.namedImages()))
-	}
 	complete = true
-	for _, image := range images {
-		if storage[image].spansNodes() {
+	for _, d := range local.Disks {
+		if storage[d.Source].spansNodes() {
 			continue
 		}
-		found, err := k.Host.Locate(ctx, svc, image)
+		found, err := k.Host.Locate(ctx, svc, d.Source)
 		if local.Chains.Accepted && !local.Running {
-			found.Origin = storage[image].Origin
+			found.Origin = storage[d.Source].Origin
 		}
-		switch {
-		case err != nil:
+		if err != nil {
 			complete = false
-		case found.Kind == "", found.spansNodes() && !local.HasRun():
-		case local.Running || storage.Check(image, found) == nil:
-			storage[image] = found.placeOnly()
+		} else if found.Kind != "" && (local.Running || storage.Check(d.Source, found) == nil) {
+			storage[d.Source] = found.placeOnly()
 		}
 	}
 	return complete
+}
+
+// claimLocalImages makes this host the origin of those images of a stopped VM that are local here, and have no other.
+func (k Keeper) claimLocalImages(ctx context.Context, svc conf.Service, r Record, storage StorageMap) {
+	images := slices.Collect(maps.Values(r.namedImages()))
+	for _, d := range r.Disks {
+		images = append(images, d.Source)
+	}
+	for _, image := range images {
+		// After an error, the first run records the origin.
+		if found, _ := k.Host.Locate(ctx, svc, image); found.Origin.Host != "" && storage.Check(image, found) == nil {
+			storage[image] = found
+		}
+	}
 }
 
 // withoutHosts returns the map as every host that sees the same images has it.

@@ -7,6 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
+const localDefinition = "<domain><devices><disk><source file='/base'/><target dev='vda'/></disk></devices></domain>"
+
 func localTo(host, identity string) ImageStorage {
 	return ImageStorage{Kind: LocalStorage, Origin: Origin{host, identity}}
 }
@@ -33,7 +35,6 @@ func TestLocalImageOfAnotherHostIsACopy(t *testing.T) {
 }
 
 func TestRecordLearnsTheOrigin(t *testing.T) {
-	const definition = "<domain><devices><disk><source file='/base'/><target dev='vda'/></disk></devices></domain>"
 	disks, own, other := []Disk{{Target: "vda", Source: "/base"}}, localTo("a", "1"), localTo("b", "2")
 	for name, c := range map[string]struct {
 		before, found, want ImageStorage
@@ -49,13 +50,38 @@ func TestRecordLearnsTheOrigin(t *testing.T) {
 		"the copy has been accepted":  {found: own, want: onLocalDisk, disks: disks, accepted: true},
 		"the guest runs on that copy": {before: own, found: other, want: other, disks: disks, running: true, accepted: true},
 	} {
-		k, host, svc := newKeeper(t, Record{UUID: "u", Definition: definition, Disks: c.disks, Chains: Chains{Accepted: c.accepted}})
+		k, host, svc := newKeeper(t, Record{UUID: "u", Definition: localDefinition, Disks: c.disks, Chains: Chains{Accepted: c.accepted}})
 		k.Host, host.local.Running = locatingHost{stubHost: host, found: c.found}, c.running
 		v := put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}, Record{UUID: "u", Definition: "d", Storage: StorageMap{"/base": c.before}})
 		change, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, Holder: true})
 		must(t, err)
 		if r, err := Decode(change.Payload); err != nil || r.Storage["/base"] != c.want {
 			t.Errorf("%s: %+v, %v; want %+v", name, r.Storage["/base"], err, c.want)
+		}
+	}
+}
+
+func TestFirstRecordNamesTheOrigin(t *testing.T) {
+	k, host, svc := newKeeper(t, Record{UUID: "u", Definition: localDefinition})
+	k.Host = locatingHost{stubHost: host, found: localTo("a", "1")}
+	change, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Editable: true})
+	must(t, err)
+	if r, err := Decode(change.Payload); err != nil || r.Storage["/base"] != localTo("a", "1") {
+		t.Errorf("the record has %+v, %v", r.Storage, err)
+	}
+}
+
+func TestMovedDisksAcceptsOnlyThisHostsCopy(t *testing.T) {
+	for _, before := range []ImageStorage{localTo("a", "1"), onShare} {
+		k, host, svc := newKeeper(t, Record{})
+		k.Host = locatingHost{stubHost: host, found: localTo("b", "2")}
+		put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1}, Record{Disks: []Disk{{Target: "vda", Source: "/base"}}, Storage: StorageMap{"/base": before}})
+		payload, err := k.Restore(t.Context(), &svc, Current, Forget{Storage: true})
+		must(t, err)
+		r, err := Decode(payload)
+		must(t, err)
+		if here, there := r.Storage.Check("/base", localTo("b", "2")), r.Storage.Check("/base", localTo("a", "1")); here != nil || there == nil {
+			t.Errorf("after %+v, this host's copy gets %v, and the other one %v", before, here, there)
 		}
 	}
 }

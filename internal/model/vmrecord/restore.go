@@ -50,6 +50,8 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 		c.Chains = Chains{Accepted: true}
 	}
 	if forget.Storage { // the administrator has looked at this node's devices, and not at the holder's
+		c.Storage = StorageMap{}
+		k.claimLocalImages(ctx, *svc, c.Record, c.Storage)
 		k.learnDevices(ctx, *svc, &c.Record)
 		if err := k.checkNoWitness(ctx, *svc, c.Storage); err != nil {
 			return nil, err

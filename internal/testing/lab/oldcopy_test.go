@@ -123,6 +123,10 @@ func TestLocalCopy(t *testing.T) {
 	try(t, l.host1, "clusvcadm", "-e", "vm:unused", "-m", l.host2.ClusterName())
 	wantOff(l.host2, unused)
 	run(t, l.host1, "clusvcadm", "-d", "vm:unused")
+	shell(t, l.host1, "cmand record restore --moved-disks vm:unused current") // accepts only the copy of host1
+	try(t, l.host2, "clusvcadm", "-e", "vm:unused")
+	wantOff(l.host2, unused)
+	run(t, l.host1, "clusvcadm", "-d", "vm:unused")
 
 	enable(t, l.host1, web.name)
 	run(t, l.host1, "clusvcadm", "--sync", "vm:web")
