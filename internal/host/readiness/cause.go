@@ -77,6 +77,7 @@ var (
 	causeOtherCopy       = cause{"other-copy", "%v"}
 	causeLocalDisk       = cause{"local-disk", "a writable disk is on %s; after a failover the VM would find a different disk or none"}
 	causeUnsafeMigration = cause{"unsafe-migration", "libvirt refuses to migrate a VM with a writable disk on %s; move the disk to shared storage"}
+	causeTransientDisk   = cause{"transient-disk", "disk %s is transient, so libvirt cannot migrate the VM"}
 	causeEndlessChain    = cause{"endless-chain", "the backing chain of %s is circular or longer than %d images"}
 	causeDisksUnchecked  = cause{"disks-unchecked", "the node has not been able to check the VM's disks yet"}
 

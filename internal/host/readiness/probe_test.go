@@ -45,31 +45,31 @@ func TestTargetsAndUnsharedDisks(t *testing.T) {
 		}
 		return r
 	}
-	uses := expect("at first", "[3:unshared]").Uses
+	uses := expect("at first", "[3:unshared 5:migration]").Uses
 	nfs := cluster.Need{Kind: cluster.NeedMount, Name: "/nfs"}
 	if len(uses["vm:0"]) != 1 || uses["vm:0"][0].Need != nfs || uses["vm:1"][0].Need != nfs || !uses["vm:2"][0].Need.ReadOnly {
 		t.Fatalf("the VMs use %v; want only %v", uses, nfs)
 	}
 	req.MigrateTo, node.Login = map[string][]string{"vm:1": {"peer"}, "vm:3": {"peer"}}, func(context.Context, conf.Service, string) error { return nil }
-	expect("before a migration", "[3:unshared 3:migration]")
+	expect("before a migration", "[3:unshared 3:migration 5:migration]")
 	req.VMs[3].VM.MigrateOptions = "--unsafe"
-	expect("before an unsafe migration", "[3:unshared]")
+	expect("before an unsafe migration", "[3:unshared 5:migration]")
 	// The records of VMs 3, 4 and 5 say that /local was on a share. Neither a restricted domain nor a transient
 	// overlay makes an old copy usable.
 	node.ImageStorage = func(conf.Service) vmrecord.StorageMap {
 		return vmrecord.StorageMap{"/local": {Kind: vmrecord.SharedStorage, Mount: "/"}, "/link": {Kind: vmrecord.SharedStorage}}
 	}
-	if p := expect("with an old copy", "[3:blocker 4:blocker 5:blocker]").Problems["vm:3"][0]; p.Need.Kind != cluster.NeedCurrentDisk {
+	if p := expect("with an old copy", "[3:blocker 4:blocker 5:migration 5:blocker]").Problems["vm:3"][0]; p.Need.Kind != cluster.NeedCurrentDisk {
 		t.Errorf("an old copy gives %v", p)
 	}
 	node.ImageStorage = nil
 	req.Hung = []cluster.Need{nfs}
-	if r := expect("with a hung mount", "[0:hung 1:hung 2:hung 3:unshared]"); r.Problems["vm:0"][0] != r.Problems["vm:1"][0] || !reflect.DeepEqual(r.Uses["vm:1"], uses["vm:1"]) {
+	if r := expect("with a hung mount", "[0:hung 1:hung 2:hung 3:unshared 5:migration]"); r.Problems["vm:0"][0] != r.Problems["vm:1"][0] || !reflect.DeepEqual(r.Uses["vm:1"], uses["vm:1"]) {
 		t.Errorf("the VMs on one hung mount have %v and use %v", r.Problems, r.Uses)
 	}
 	req.Hung = nil
 	writeFiles(t, root, map[string]string{"/proc/self/mountinfo": fmt.Sprintf(mountTable, "ro")})
-	expect("with a read-only mount", "[0:failing 1:failing 3:unshared]")
+	expect("with a read-only mount", "[0:failing 1:failing 3:unshared 5:migration]")
 
 	writeFiles(t, root, map[string]string{"/proc/self/mountinfo": fmt.Sprintf(mountTable, "rw")})
 	if err := os.Remove(root + "/nfs/a"); err != nil {

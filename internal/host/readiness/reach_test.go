@@ -146,6 +146,13 @@ func TestMissingCDImage(t *testing.T) {
 	}
 }
 
+func TestTransientDiskCannotMigrate(t *testing.T) {
+	body := device("<disk type='file'><source file='/sys'/><target dev='vdb'/><transient/></disk>")
+	if got := check(t, hostFiles(t), &fakeLibvirt{}, body)["vm:0"].Summary(cluster.MigrationBlocker); !strings.Contains(got, "vdb is transient") {
+		t.Errorf("the migration is blocked by %q", got)
+	}
+}
+
 func TestVirtiofs(t *testing.T) {
 	root, body := hostFiles(t), device("<filesystem><driver type='virtiofs'/><source dir='/sys'/></filesystem>")
 	if got := check(t, root, &fakeLibvirt{}, body)["vm:0"].Summary(cluster.MigrationBlocker); !strings.Contains(got, "virtiofs") {

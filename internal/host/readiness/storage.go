@@ -35,6 +35,9 @@ func (c *vmCheck) storage(ctx context.Context) {
 			// A migration needs the medium that is in the drive.
 			r.kind, r.drive, r.dispensable = string(cluster.NeedCD), d.Target.Dev, c.req.Live == "" && c.domain.Dispensable(d)
 		}
+		if d.Transient {
+			c.add(need("transient disk", d.Target.Dev), cluster.MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()), causeTransientDisk, d.Target.Dev)
+		}
 		c.chain(ctx, d, c.disk(ctx, d, r))
 	}
 }
