@@ -279,10 +279,12 @@ func (m *Manager) evict(id cluster.NodeID) {
 	m.startTimer(m.conf.RingTimeout()+GraceTime, evictTimer, id)
 }
 
-// wouldRejoinBlocked reports whether an eviction would only repeat itself. The node cannot end a VM on hung storage, and
-// its next cmand would rejoin before the watchdog, its only fence device, resets it.
+// wouldRejoinBlocked reports whether an eviction would only repeat itself. The node cannot end a VM or its start on hung
+// storage, and its next cmand would rejoin before the watchdog, its only fence device, resets it.
 func (m *Manager) wouldRejoinBlocked(s *service, id cluster.NodeID) bool {
-	blocked := s.State == cluster.Failed && m.hasProblem(s, id, isHungStorage)
+	unstoppable := func(o *service) bool { return o.State == cluster.Failed && m.hasProblem(o, id, isHungStorage) }
+	blocks := func(o *service) bool { return o.MayRun.Has(id) && unstoppable(o) || m.startHangs(o, id) }
+	blocked := unstoppable(s) || m.protocol >= featureBlockedStarts && slices.ContainsFunc(m.order, blocks)
 	return blocked && m.watchdogMethod(id) == 0
 }
 
