@@ -156,7 +156,9 @@ func (r *mirrorRig) loseLinkAndDaemon(t *testing.T) {
 	r.wantOn(t, r.host1, "web")
 	r.wantOn(t, r.host2, "db")
 	r.sh(t, r.host2, "drbdadm dstate web | grep ^Outdated")
-	r.sh(t, r.host1, "fails . drbdadm primary db") // it is outdated, or host2 has listed it as stale while cmand was down
+	// The replica is outdated, or host2 has listed it as stale while cmand was down.
+	r.awaitAlarm(t, r.host1, "vm:db has only one good copy, on host2")
+	r.sh(t, r.host1, `fails 'Need access to UpToDate data\|while peer is not outdated' drbdadm primary db`)
 }
 
 func (r *mirrorRig) startByHand(t *testing.T) {
