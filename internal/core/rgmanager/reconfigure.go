@@ -47,17 +47,7 @@ func (m *Manager) reconfigure(text string) {
 		name := c.FullName()
 		if m.Services[name] == nil {
 			added = append(added, name)
-			m.note(0, "notice", "%s was added to the config, but I am not initializing it.", name)
-			m.Services[name] = newService()
-			m.Services[name].suspect(union(unknown, m.Orphans[name].MayRun)...)
-			if m.protocol >= featureAddedVMs { // an earlier probe has not looked for it
-				m.Services[name].LastOp = m.nextOp()
-			}
-			if c.VM != nil {
-				m.Services[name].Added = true
-				m.Services[name].suspect(m.nodesWhere(func(n *node) bool { return n.SelfFenced })...)
-			}
-			delete(m.Orphans, name)
+			m.gain(c, unknown)
 		}
 	}
 	m.index()
@@ -115,6 +105,22 @@ func (m *Manager) dropNode(id cluster.NodeID) {
 	}
 	delete(m.Nodes, id)
 	m.ids = nil
+}
+
+// gain handles a service that was added to cluster.conf. It may be running on the nodes `unknown`.
+func (m *Manager) gain(c conf.Service, unknown cluster.NodeIDs) {
+	name := c.FullName()
+	m.note(0, "notice", "%s was added to the config, but I am not initializing it.", name)
+	m.Services[name] = newService()
+	m.Services[name].suspect(union(unknown, m.Orphans[name].MayRun)...)
+	if m.protocol >= featureAddedVMs { // an earlier probe has not looked for it
+		m.Services[name].LastOp = m.nextOp()
+	}
+	if c.VM != nil {
+		m.Services[name].Added = true
+		m.Services[name].suspect(m.nodesWhere(func(n *node) bool { return n.SelfFenced })...)
+	}
+	delete(m.Orphans, name)
 }
 
 // lose handles a service that was removed from cluster.conf by marking it for Manager.stopRemoved. A frozen
