@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/atomicfile"
@@ -106,10 +107,7 @@ func readStateFiles(path string) (*vmrecord.State, error) {
 	case st.Mode&unix.S_IFMT == unix.S_IFBLK:
 		return nil, nil
 	}
-	s := &vmrecord.State{Path: path, Files: map[string][]byte{}}
-	if st.Mask&unix.STATX_BTIME != 0 {
-		s.Identity = fmt.Sprintf("%d %d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec)
-	}
+	s := &vmrecord.State{Path: path, Identity: storage.FileIdentity(st), Files: map[string][]byte{}}
 	s.User, s.Group = ownerNames(st.Uid, st.Gid)
 	names, err := stateFileNames(path)
 	for _, name := range names {

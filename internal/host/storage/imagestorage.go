@@ -58,7 +58,16 @@ func (s *Survey) originOf(ctx context.Context, f file) vmrecord.Origin {
 		if err := unix.Statx(unix.AT_FDCWD, s.Root+f.path, 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%d %d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec), nil
+		return FileIdentity(st), nil
 	})
 	return onThisHost(identity)
+}
+
+// FileIdentity returns the inode number and birth time of a file. It is empty without a birth time, because two file
+// systems can have the same inode number.
+func FileIdentity(st unix.Statx_t) string {
+	if st.Mask&unix.STATX_BTIME == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d %d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec)
 }
