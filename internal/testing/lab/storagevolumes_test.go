@@ -66,7 +66,7 @@ func TestStorageVMs(t *testing.T) {
 		r.sh(t, r.host1, "clusvcadm -e vm:vm1")
 		r.wantLocks(t, "vm1", "ex -")
 		r.wantLocks(t, "common", "sh -")
-		r.sh(t, r.host2, "fails 'locked by other host' lvchange -ay vg/vm1; fails /dev/ virsh create /gfs/vm1.xml")
+		r.sh(t, r.host2, "fails 'locked by other host' lvchange -ay vg/vm1; test ! -e /dev/vg/vm1; fails 'vm:vm1 is started on host1' virsh create /gfs/vm1.xml")
 		if out := r.sh(t, r.host2, "cmand doctor || true"); strings.Contains(out, "/dev/vg/vm1") {
 			t.Errorf("doctor reports the inactive volume:\n%s", out)
 		}
