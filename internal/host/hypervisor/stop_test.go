@@ -67,7 +67,9 @@ func TestStopWaitsWhileTheGuestWrites(t *testing.T) {
 			t.Parallel()
 			d := newWorld(t).libvirtd(t, "source")
 			d.put("web", true)
+			d.mu.Lock()
 			d.domains["web"].writes = c.writes
+			d.mu.Unlock()
 			h := d.host(t)
 			h.limits.ask, h.limits.destroy = defaultLimits.ask, defaultLimits.destroy
 			conn := h.all()[0]
