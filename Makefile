@@ -94,7 +94,7 @@ while-installing: clients
 test-core: ## check a change of internal/core with its tests and a short simulation; needs no root
 	$(RARE_GC) go test -short -vet=off ./internal/core/... ./internal/testing/sim
 
-test-slow: deps ## run the seven slow lab tests that `make test` leaves out, as root
+test-slow: deps ## run the slow lab tests and the simulation, which `make test` leaves out, as root
 	@$(SUITE) -slow $(if $(JOBS),-jobs $(JOBS))
 
 test-long: ## run the long tests that a release needs, as root; resumes unless AGAIN=1; RUN=REGEXP selects, LIST=1 lists

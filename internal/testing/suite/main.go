@@ -29,10 +29,10 @@ var (
 	componentPackages = []string{module + "internal/host/hypervisor", module + "internal/host/corosync"}
 )
 
-// separate matches the lab tests that take more than half of the lab's time. Only -slow and a selection run them.
-var separate = regexp.MustCompile(`^Test(SharedStorage|SameVM|Upgrade|Arbiter|GuestCluster|Fabric|Genkey)$`)
+// separate matches the slowest lab tests, and slow ones whose capability has another test. Only -slow and a selection run them.
+var separate = regexp.MustCompile(`^Test(SharedStorage|SameVM|Upgrade|Arbiter|GuestCluster|Fabric|Genkey|Switchover|ServiceDisk|Ccs)$`)
 
-// The simulation only computes, for minutes. It takes the CPU time that the other tests leave.
+// The simulation only computes, for minutes. With -slow, it takes the CPU time that the lab leaves.
 const simulation = module + "internal/testing/sim"
 
 // sequential lists the packages, or folders of packages, that do one thing at a time. The race
@@ -60,7 +60,7 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 func run(args []string, out io.Writer) int {
 	flags := flag.NewFlagSet("suite", flag.ExitOnError)
 	unit := flags.Bool("unit", false, "run only the tests that need neither root nor daemons")
-	slow := flags.Bool("slow", false, "run only the slow lab tests, which the regular run leaves out")
+	slow := flags.Bool("slow", false, "run only the slow lab tests and the simulation, which the regular run leaves out")
 	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` long entries, lab tests or packages of -unit, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
@@ -88,7 +88,9 @@ func run(args []string, out io.Writer) int {
 	case *unit:
 		r.test(goTest(packages, "-short", "-run="+*pattern, fmt.Sprint("-p=", max(*jobs, 1))), packages...)
 	case *slow:
-		runSelected(r, labPackages, separate.String(), max(*jobs, 1))
+		together(
+			func() { runSelected(r, labPackages, separate.String(), max(*jobs, 1)) },
+			func() { r.test(nice(10, goTest([]string{simulation})), simulation) })
 	case *race:
 		concurrent := slices.DeleteFunc(packages, func(pkg string) bool { return !needsRace(pkg) })
 		runSelected(r, concurrent, *pattern, max(*jobs/2, 1), "-race")
@@ -129,11 +131,7 @@ func runAll(r *report, units []string, jobs int) {
 	together(
 		func() { r.test(nice(5, goTest(units)), units...) },
 		func() { lab = compile(r, dir, labPackages) })
-	together(
-		func() {
-			drain(r, slices.DeleteFunc(lab, func(j job) bool { return separate.MatchString(j.test) }), jobs)
-		},
-		func() { r.test(nice(10, goTest([]string{simulation})), simulation) })
+	drain(r, slices.DeleteFunc(lab, func(j job) bool { return separate.MatchString(j.test) }), jobs)
 }
 
 // together runs functions concurrently and waits for them.
