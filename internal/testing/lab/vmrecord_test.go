@@ -190,7 +190,7 @@ func TestSameVM(t *testing.T) {
 		owner = host1
 	}
 
-	if exposed := run(t, owner, "find", "/var/lib/cmand/records", "-perm", "/077"); exposed != "" {
+	if exposed := run(t, owner, "find", "/var/lib/cmand/records", "-ignore_readdir_race", "-perm", "/077"); exposed != "" {
 		t.Errorf("other users have access to:\n%s", exposed)
 	}
 	run(t, owner, "virsh", "checkpoint-delete", "win", "monday") // fails if the bitmap is unknown to libvirt
