@@ -1,5 +1,5 @@
 # The release in development. CONTRIBUTING.md describes how to release it.
-RELEASE  := 0.12.0
+RELEASE  := 0.13.0
 COMMIT   := $(shell contrib/packages/version.sh commit 2>/dev/null)
 VERSION  := $(RELEASE) ($(COMMIT))
 # The build tag omits urfave/cli's Markdown renderer, which slows every command's startup.

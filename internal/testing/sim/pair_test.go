@@ -29,7 +29,7 @@ func TestPairWaitsByDefault(t *testing.T) {
 		{"one returns a minute later", "50000 down node1 node2\n60000 up node2\n120000 up node1\n", starts, []string{"begins: fence"}},
 		{"the node that stopped last", "20000 shutdown node1\n40000 shutdown node2\n70000 up node2\n", "2 " + starts, []string{waits}},
 		{"the survivor loses power", "20000 shutdown node1\n55000 down node2\n60000 up node2\n", "2 " + starts, []string{waits}},
-		{"a rolling upgrade", older + "60000 upgrade node1\n80000 upgrade node2\n", "protocol version 19", undisturbed},
+		{"a rolling upgrade", older + "60000 upgrade node1\n80000 upgrade node2\n", "protocol version 20", undisturbed},
 		{"both are upgraded at once", older + "60000 upgrade node1 node2\n", "Quorum formed", undisturbed},
 		{"a rollback", "60000 upgrade node1 older\n80000 upgrade node2 older\n", "members 1 2", undisturbed},
 		{"a failover after the upgrade", older + "30000 upgrade node1\n45000 upgrade node2\n60000 down node1\n", "2 " + starts, []string{waits}},
