@@ -1,7 +1,6 @@
 package login
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -50,9 +49,9 @@ func (s *Server) checkApart(c *net.UnixConn, a attempt) (*identity, error) {
 
 	text, _ := json.Marshal(question{s.Service, s.ConfDir, a}) // strings cannot fail
 	cmd, output := exec.Command(s.Checker[0], s.Checker[1:]...), proc.Head(1<<20)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(text), output, os.Stderr, append(os.Environ(), "GOMAXPROCS=1")
+	cmd.Stdout, cmd.Stderr, cmd.Env = output, os.Stderr, append(os.Environ(), "GOMAXPROCS=1")
 	var v verdict
-	switch err := cmp.Or(proc.Run(ctx, cmd), json.Unmarshal([]byte(output.Raw()), &v)); {
+	switch err := cmp.Or(runTied(ctx, cmd, text), json.Unmarshal([]byte(output.Raw()), &v)); {
 	case err != nil:
 		return nil, errors.Join(errors.New("PAM has crashed or timed out"), err)
 	case v.Expired:
@@ -65,6 +64,7 @@ func (s *Server) checkApart(c *net.UnixConn, a attempt) (*identity, error) {
 
 // Check is the main function of Server.Checker. Whatever a module prints goes to standard error.
 func Check() error {
+	unix.CloseOnExec(lifelineFD)
 	var q question
 	answer, err := unix.FcntlInt(os.Stdout.Fd(), unix.F_DUPFD_CLOEXEC, 3)
 	if err := errors.Join(err, unix.Dup3(unix.Stderr, unix.Stdout, 0), json.NewDecoder(os.Stdin).Decode(&q)); err != nil {
