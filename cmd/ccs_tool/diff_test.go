@@ -50,7 +50,7 @@ func TestDiffOfServices(t *testing.T) {
 	}
 }
 
-// formerCmand is of release 0.11, which has no forecast.
+// formerCmand gives no forecast.
 type formerCmand struct{ wire.Backend }
 
 func TestDiffPromisesNothingWithoutAForecast(t *testing.T) {

@@ -3,11 +3,15 @@ package daemon
 import (
 	"log/slog"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/testing/stored"
 )
+
+// selfFenced matches a retired key of intent.json, whose purpose Intent.Unasked serves.
+var selfFenced = regexp.MustCompile(`,\s*"SelfFenced":\s*\[[^]]*]`)
 
 func TestFilesOfReleases(t *testing.T) {
 	stored.Decodes[storedHold](t, "hold.json")
@@ -25,7 +29,7 @@ func TestFilesOfReleases(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		stored.Keeps(t, text, intent)
+		stored.Keeps(t, selfFenced.ReplaceAll(text, nil), intent)
 
 		configs, err := configEntries(dir)
 		if err != nil {

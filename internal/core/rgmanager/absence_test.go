@@ -54,3 +54,21 @@ func TestStoredDeparture(t *testing.T) {
 		}
 	}
 }
+
+// Up to release 0.11, a two_node pair stores no roster. An upgrade of all nodes at once can skip the next release.
+func TestLoneSurvivorWithoutARoster(t *testing.T) {
+	ring := cluster.RingID{Node: 1, Seq: 8}
+	fenced := NodeStates{Ring: ring, Nodes: map[cluster.NodeID]Presence{2: PresenceFenced}}
+	for _, rebooted := range []bool{false, true} {
+		m, err := New(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>
+<clusternodes><clusternode name="node1" nodeid="1"/><clusternode name="node2" nodeid="2"/></clusternodes></cluster>`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Step(View{Ring: ring, Online: cluster.NodeIDs{1}, Members: []Member{{Node: 1}}, Quorate: true, Latest: 3,
+			LastKnown: map[cluster.NodeID]LastKnown{1: {NodeStates: fenced, Rebooted: rebooted}}})
+		if m.Quorate == rebooted {
+			t.Errorf("rebooted %v: quorate = %v; want a wait only after a reboot", rebooted, m.Quorate)
+		}
+	}
+}

@@ -44,8 +44,8 @@ func TestRPMPackage(t *testing.T) {
 		{"a host that uses libvirtd keeps it", `touch /active; ` + upgrade, ``, `try-restart cmand.service`, `start virt`},
 		{"a policy without the types does not fail the upgrade", `touch /no-policy; ` + upgrade + `rm /no-policy`,
 			`cannot set the SELinux labels`, `try-restart cmand.service`, `restorecon`},
-		{"a member that runs 0.10 must go through 0.11", `rm /usr/sbin/{cmand,cman_tool}; echo 'echo cmand version 0.10.0' >/usr/sbin/cmand
-			echo 'seq 2' >/usr/sbin/cman_tool; chmod +x /usr/sbin/{cmand,cman_tool}; ! ` + upgrade, `up to 0.11`, ``, `restart|stop`},
+		{"a member that runs 0.11 must go through 0.12", `rm /usr/sbin/{cmand,cman_tool}; echo 'echo cmand version 0.11.0' >/usr/sbin/cmand
+			echo 'seq 2' >/usr/sbin/cman_tool; chmod +x /usr/sbin/{cmand,cman_tool}; ! ` + upgrade, `up to 0.12`, ``, `restart|stop`},
 		{"unless all nodes are upgraded at once", `FANGNETZ_UPGRADE_ALL=1 ` + upgrade, ``, `try-restart cmand.service`, ``},
 		{"a removal stops and disables cmand, and keeps its state", `systemctl --quiet enable cmand; echo state >/var/lib/cmand/epoch; ` + remove +
 			`cat /var/lib/cmand/epoch; tail -1 /etc/sysconfig/cman.rpmsave; find /etc/systemd /usr/lib/systemd /usr/sbin -name 'cmand*'`,

@@ -45,7 +45,9 @@ func guestFates(t *testing.T, nodes int, loss []strike, proof string, seed uint6
 			p.add(at, fmt.Sprintf("migrate vm:%s on node%d", allVMs[i], i+1))
 		}
 	}
-	p.add(0, proof)
+	if proof != "" {
+		p.add(0, proof)
+	}
 	p.addStrikes(loss)
 	p.add(lossBegins+lossObserved, "brief")
 	all, arrivals := slices.Repeat([]fate{{what: "Keep running"}}, nodes), slices.Repeat([]string{"Restart"}, nodes)
@@ -102,7 +104,7 @@ func TestLosses(t *testing.T) {
 	}
 }
 
-// TestOnlyAnUnprovenBMCDelays compares failovers with those of protocol 18, which doubts no power-off.
+// TestOnlyAnUnprovenBMCDelays compares failovers with those of a cluster without audits, which doubts no power-off.
 func TestOnlyAnUnprovenBMCDelays(t *testing.T) {
 	const spread = 10 // the seconds by which the durations of agents and starts differ
 	for _, c := range []struct {
@@ -118,10 +120,10 @@ func TestOnlyAnUnprovenBMCDelays(t *testing.T) {
 	} {
 		loss := []strike{strikeAt(c.fault, 2, 0)}
 		loss[0].seconds = 0 // the host does not return
-		before, now := guestFates(t, c.nodes, loss, "upgrade node1 older", 1)[1], guestFates(t, c.nodes, loss, "proof "+c.proof+" node2", 1)[1]
+		before, now := guestFates(t, c.nodes, loss, "", 1)[1], guestFates(t, c.nodes, loss, "proof "+c.proof+" node2", 1)[1]
 		if later := now.seconds > before.seconds+spread; later != c.later || before.what != "Restart" || now.what != "Restart" {
-			t.Errorf("%+v: the guest's fate is %+v, and was %+v", c, now, before)
+			t.Errorf("%+v: the guest's fate is %+v, and %+v without audits", c, now, before)
 		}
-		t.Logf("%+v: %d s, and %d s before", c, now.seconds, before.seconds)
+		t.Logf("%+v: %d s, and %d s without audits", c, now.seconds, before.seconds)
 	}
 }

@@ -35,7 +35,7 @@ func TestPairWaitsByDefault(t *testing.T) {
 		{"a failover after the upgrade", older + "30000 upgrade node1\n45000 upgrade node2\n60000 down node1\n", "2 " + starts, []string{waits}},
 		{"a failover between the upgrades", older + "45000 upgrade node2\n60000 down node1\n", "2 " + starts, []string{waits}},
 		{"an upgraded pair waits", older + "20000 upgrade node1\n30000 upgrade node2\n50000 down node1 node2\n60000 up node2\n", waits, []string{starts}},
-		{"release 0.11 does not wait", older + "50000 down node1 node2\n60000 up node2\n", "2 " + starts, []string{waits}},
+		{"the previous release waits", older + "50000 down node1 node2\n60000 up node2\n", waits, []string{starts}},
 		{"a lone survivor is upgraded", older + "20000 gone node1\n60000 upgrade node2\n", "Quorum formed", append(undisturbed, waits)},
 		{"a lone survivor is rolled back", "20000 gone node1\n60000 upgrade node2 older\n", "Quorum formed", append(undisturbed, waits)},
 		{"an upgraded survivor reboots", older + "20000 shutdown node1\n45000 upgrade node2\n55000 down node2\n60000 up node2\n", "2 " + starts, []string{waits}},

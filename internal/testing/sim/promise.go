@@ -32,11 +32,7 @@ func (s *Sim) checkPromise() {
 }
 
 // awaitsReport reports whether a quorum with these settings would start a VM only after a host's report or power-off.
-// Protocol 18 stores no such wait, and I26 then covers only the VMs that the host has in its cluster.conf.
 func (h *host) awaitsReport(i rgmanager.Intent, name string) bool {
-	if i.Unasked == nil {
-		return isVM(name) && h.s.settings(h.activeFile).conf.Service(name) == nil
-	}
 	unasked, known := i.Unasked[name]
 	return isVM(name) && (!known || unasked.Has(h.ID))
 }

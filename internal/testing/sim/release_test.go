@@ -34,7 +34,7 @@ func newUpgrade(seed uint64) *Schedule {
 			command(at+between(r, 100, 60_000), "upgrade", nodeName(id), "older")
 		}
 	}
-	if p.settings.twoNode && r.IntN(4) > 0 { // the default of stale_state changes with the protocol
+	if p.settings.twoNode && r.IntN(4) > 0 {
 		p.settings.waits, p.settings.implied = true, true
 	}
 	slices.SortStableFunc(p.Commands, func(a, b Command) int { return int(a.At - b.At) })

@@ -18,7 +18,7 @@ type settings struct {
 	nodes    cluster.NodeIDs
 	twoNode  bool
 	waits    bool     // with two_node: stale_state is wait, and not warn
-	implied  bool     // with waits: the file has no stale_state, so that release 0.11 warns
+	implied  bool     // with waits: the file has no stale_state
 	device   string   // one of quorumDevices and witnessDevices; empty: none
 	weighted bool     // node 1 has two votes
 	expected int      // <cman expected_votes>; 0: not given
