@@ -177,7 +177,8 @@ func TestCableIsolatedHost(t *testing.T) {
 	}
 }
 
-// TestCableUpgrade upgrades a pair with a direct cable from the previous release, and rolls it back.
+// TestCableUpgrade upgrades a pair with a direct cable from the previous release, and rolls it back. Both releases
+// have the short lease, so it returns after each step.
 func TestCableUpgrade(t *testing.T) {
 	prereq.Long(t)
 	older, newer := previousCmand(t), "../../../bin/cmand"
@@ -192,29 +193,19 @@ func TestCableUpgrade(t *testing.T) {
 		p.endUnit(t, h)
 		p.startUnit(t, h)
 		p.awaitLinks(t)
+		p.awaitShortLease(t, true)
 	}
-	// A mixed pair has the long waits, so each host outlasts what would end a short lease.
-	isolate := func(t *testing.T, h *Host) {
-		setBMCs(t, false, h)
-		p.setAllLinks(t, false, h)
-		time.Sleep(pastShortLease)
-		p.setAllLinks(t, true, h)
-		setBMCs(t, true, h)
-	}
-	p.harmless(t, "upgrade host1", func(t *testing.T) { change(t, p.host1, newer); isolate(t, p.host1) })
-	p.harmless(t, "upgrade host2", func(t *testing.T) { change(t, p.host2, newer) })
-	p.harmless(t, "replace the watchdog processes", func(t *testing.T) {
+	p.underLease(t, "upgrade host1", func(t *testing.T) { change(t, p.host1, newer) })
+	p.underLease(t, "the switch of the mixed pair", func(t *testing.T) { p.rebootSwitch(t, pastShortLease, portSkew) })
+	p.underLease(t, "upgrade host2", func(t *testing.T) { change(t, p.host2, newer) })
+	p.underLease(t, "replace the watchdog processes", func(t *testing.T) {
 		for i, h := range p.Hosts {
 			awaitScript(t, h, "clusvcadm --drain "+h.ClusterName())
 			change(t, h, newer)
 			awaitScript(t, h, "clusvcadm --undrain "+h.ClusterName())
 			p.migrateTo(t, h, p.guests[i])
 		}
-		p.awaitShortLease(t, true)
 	})
-	// The last offer binds a host for some seconds after its rollback.
-	p.harmless(t, "roll host1 back", func(t *testing.T) { change(t, p.host1, older); time.Sleep(pastShortLease) })
-	p.harmless(t, "isolate the older host", func(t *testing.T) { isolate(t, p.host1) })
-	p.harmless(t, "isolate the newer host", func(t *testing.T) { isolate(t, p.host2) })
-	p.harmless(t, "roll host2 back", func(t *testing.T) { change(t, p.host2, older); time.Sleep(pastShortLease) })
+	p.underLease(t, "roll host1 back", func(t *testing.T) { change(t, p.host1, older); time.Sleep(pastShortLease) })
+	p.underLease(t, "roll host2 back", func(t *testing.T) { change(t, p.host2, older); time.Sleep(pastShortLease) })
 }

@@ -120,7 +120,7 @@ func TestUpgradeOfRecords(t *testing.T) {
 	p.place(t, p.host1, running, stopped)
 	shell(t, p.host1, "set -e; cd "+sharePath("pair")+"; clusvcadm -e vm:merged; "+snapshotTo("merged", "merged.top")+`
 clusvcadm -R vm:merged; sleep 3; `+commitOverlay("merged")+`; clusvcadm --sync vm:merged
-clusvcadm -d vm:merged; clusvcadm -d vm:stopped; touch merged.top`)
+clusvcadm -d vm:merged; clusvcadm -d vm:stopped`)
 	upgrade := func(h *Host) {
 		p.install(t, h, "../../../bin/cmand")
 		p.endUnit(t, h)

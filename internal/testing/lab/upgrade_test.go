@@ -20,12 +20,10 @@ import (
 // other, and takes one back, as the package does, while a machine runs on each.
 // No machine stops, none is started again, and clustat is right on both all the time.
 // In between machines and services move from the old release to the new one and back.
-// The corosync key is derived at first, and is replaced only after the last upgrade.
 func TestUpgrade(t *testing.T) {
 	older, newer := previousCmand(t), "../../../bin/cmand"
 	s := &story{Lab: rack(t, 2, programs(t)...), watches: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
-	s.DerivedKey = true
 	for _, h := range s.Hosts {
 		s.install(t, h, older)
 	}
@@ -82,20 +80,13 @@ func TestUpgrade(t *testing.T) {
 		shell(t, h, "clusvcadm --undrain $(hostname)")
 		awaitService(t, time.Minute, vm, "started "+h.ClusterName(), s.Hosts...)
 	}
-	for _, h := range s.Hosts {
-		shell(t, h, "! ls "+authkey+"*")
-	}
 	s.upgrade(t, s.host2, newer)
 	if got := s.failure(t); !strings.Contains(got, `"resource": "script:broken"`) || !strings.Contains(got, `"exit_code": 4`) || !strings.Contains(got, "no license") {
 		t.Errorf("with the new release on both hosts, clustat --json says %q", got)
 	}
 	// The record of a VM that the previous release has started keeps the kind of its disk.
 	awaitScript(t, s.host1, "cmand record list vm:vm2 | grep -E '^current.*:(shared|local) '")
-	key := s.awaitRandomKey(t)
 	s.upgrade(t, s.host1, older)
-	if s.keys(t, s.Hosts...) != key {
-		t.Error("the rollback has changed the key")
-	}
 
 	if output := wrong(); output != "" {
 		t.Error(output)
