@@ -395,26 +395,24 @@ func defaultTimings(t *testing.T) func(*conf.QuorumDisk) {
 	return func(q *conf.QuorumDisk) { q.VoteTimeout, q.Lease = c.QuorumDisk.VoteTimeout, c.QuorumDisk.Lease }
 }
 
-// A node that boots behind a broken link must not take the votes while a lone node's lease lasts, whichever
-// release it runs. Release 0.4 knows only VoteTimeout.
+// A node that boots behind a broken link must not take the votes while a lone node's lease lasts. A block that
+// release 0.4 has left does not shorten the lease.
 func TestLeaseOfALoneNode(t *testing.T) {
-	for _, older := range []bool{false, true} {
+	for _, format := range []uint16{2, extensionFormat} {
 		w := newWorld(t, 2, defaultTimings(t))
 		lone, booting := w.node(1), w.node(2)
-		if booting.frozen = true; older {
-			booting.set.Lease, w.disk.Blocks[2].Format = 0, leaseFormat-1
-		}
+		booting.frozen, w.disk.Blocks[2].Format = true, format
 		w.run(token)
 		w.ring(1)
 		w.run(token)
 		lone.hung, booting.frozen = true, false
 		w.ring(2)
 		w.restart(2)
-		if w.run(30 * time.Second); lone.interrupted != older {
-			t.Errorf("with an older peer: %v; the lone node has lost the votes: %v", older, lone.interrupted)
+		if w.run(30 * time.Second); lone.interrupted {
+			t.Errorf("format %d: the lone node has lost the votes", format)
 		}
 		if w.run(3 * token); w.voters() != SetOf(2) {
-			t.Errorf("with an older peer: %v; nodes %v vote in the end", older, w.voters().IDs())
+			t.Errorf("format %d: nodes %v vote in the end", format, w.voters().IDs())
 		}
 	}
 }

@@ -11,18 +11,8 @@ import (
 // A claim lasts for the lease that its block states. Rivals wait for that lease. With a witness, the node's watchdog
 // also ends the node's workloads when the lease expires, unless the node passes the token with its peer.
 
-// lease returns the usual lease. A node of release 0.4 or older takes over a silent claim after twice VoteTimeout, so
-// the longer default applies only when no such node has a block.
-func (e *Election) lease() time.Duration {
-	older := e.where(func(p *peer) bool { return p.Format != 0 && p.Format < leaseFormat })
-	if older&e.others() != 0 {
-		return e.set.VoteTimeout
-	}
-	return e.longestLease()
-}
-
-// longestLease allows for a settings file of release 0.4, which has no Lease.
-func (e *Election) longestLease() time.Duration { return max(e.set.Lease, e.set.VoteTimeout) }
+// lease returns the usual lease. It allows for a settings file of release 0.4, which has no Lease.
+func (e *Election) lease() time.Duration { return max(e.set.Lease, e.set.VoteTimeout) }
 
 // offerLease chooses the lease that the next blocks state. A shorter lease applies before it is written, and a longer
 // one only afterwards.
@@ -54,7 +44,7 @@ func (e *Election) expireLease(now time.Duration) {
 // voteLifetime returns how long a node's vote can outlast its last heartbeat: its lease, followed by votequorum's
 // timeout. A corrupt block may hide any lease.
 func (e *Election) voteLifetime(p *peer) time.Duration {
-	lease := max(e.longestLease(), p.Lease)
+	lease := max(e.lease(), p.Lease)
 	if p.corrupt {
 		lease = max(lease, e.set.LoneLease)
 	}
