@@ -128,10 +128,10 @@ criterion: sweep ## run the sweep, and run or resume the search for failures of 
 vulncheck: ## look for known vulnerabilities in the linked Go code; VULNDB=URL names another database
 	contrib/packages/vulncheck.sh $(TAGS) ./cmd/...
 
-.PHONY: bench-status bench-migration bench-movedisk bench-failover bench-cord bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
+.PHONY: bench-status bench-migration bench-movedisk bench-backup bench-failover bench-cord bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
 bench: ## measure the figures of docs/performance.md, one benchmark at a time, as root
-	@$(MAKE) -s -j1 bench-status bench-migration bench-movedisk bench-failover bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-mirror bench-luci
+	@$(MAKE) -s -j1 bench-status bench-migration bench-movedisk bench-backup bench-failover bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-mirror bench-luci
 bench-status: deps-bench build ## measure clustat beside Pacemaker
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build ## measure live migration
@@ -139,7 +139,8 @@ bench-migration: deps-demo build ## measure live migration
 	$(LAB_BENCH) '^BenchmarkMigrationLatency$$' -benchtime 3x
 bench-movedisk: deps-demo build ## measure a disk move beside virsh blockcopy
 	$(LAB_BENCH) '^BenchmarkMoveDisk$$' -benchtime 5x
-	$(LAB_BENCH) '^BenchmarkBackup$$' -benchtime 5x
+bench-backup: deps-demo build ## measure a night's backup beside qemu-img convert; needs 25 GiB in /tmp
+	$(LAB_BENCH) '^BenchmarkBackup$$' -benchtime 3x
 bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 bench-cord: deps-bench deps build ## measure the failover of a host that is off, hung or unplugged, beside Pacemaker
@@ -237,8 +238,6 @@ install: build ## install on this host or under DESTDIR
 	install -D -m 644 -t $(DOC)/pictures docs/pictures/*
 	install -m 644 contrib/prometheus/fangnetz.rules.yml contrib/grafana/fangnetz.json $(DOC)
 	install -D -m 755 -t $(DOC)/alert contrib/alert/*
-	install -D -m 755 -t $(DOC)/backup contrib/backup/vm-backup
-	install -m 644 contrib/backup/vm-backup@.* $(DOC)/backup
 	install -D -m 755 -t $(DOC)/upgrade contrib/upgrade/apt contrib/upgrade/dnf
 	install -m 644 contrib/upgrade/reboot.conf $(DOC)/upgrade
 	install -D -m 644 -t $(DESTDIR)/usr/share/snmp/mibs contrib/snmp/REDHAT-CLUSTER-MIB.txt

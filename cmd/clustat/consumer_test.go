@@ -1,10 +1,7 @@
 package main
 
 import (
-	"os"
 	"os/exec"
-	"regexp"
-	"strings"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
@@ -107,24 +104,6 @@ func TestDocumentsWithWarnings(t *testing.T) {
 	} {
 		if out, err := exec.Command("bash", "-c", "set -o pipefail; "+script).CombinedOutput(); err != nil || string(out) != want {
 			t.Errorf("%s: %v\n%s", script, err, out)
-		}
-	}
-}
-
-func TestBackupUnitSkipsOnlyAVMThatIsOffOnRequest(t *testing.T) {
-	unit, err := os.ReadFile("../../contrib/backup/vm-backup@.service")
-	if err != nil {
-		t.Fatal(err)
-	}
-	condition := string(regexp.MustCompile(`(?m)^ExecCondition=(.*)`).FindSubmatch(unit)[1])
-	st, down := one(), &cluster.Incident{Kind: cluster.IncidentDown}
-	st.Services = append(st.Services, cluster.Service{Name: "vm:off", State: cluster.Disabled}, cluster.Service{Name: "vm:halted", State: cluster.Stopped},
-		cluster.Service{Name: "vm:down", State: cluster.Stopped, Incident: down}, cluster.Service{Name: "vm:lost", State: cluster.Recoverable})
-	serve(t, fakeCmand{status: st})
-	for name, want := range map[string]int{"web": 0, "off": 1, "halted": 1, "down": 0, "lost": 0, "misspelled": 0} {
-		cmd := exec.Command("sh", "-c", strings.ReplaceAll(condition, "%i", name))
-		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != want {
-			t.Errorf("the condition for %s has the status %d; want %d\n%s", name, cmd.ProcessState.ExitCode(), want, out)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 // omittedFromJSON lists the fields of the status that --json does not print. GET /v1/status has most of them.
 var omittedFromJSON = []string{
 	"Status.Local", "Status.ConfigReadable", "Status.WaitingCause", "Status.KeptUntil", "Status.EndedAt", "Status.OutageProblem",
-	"Status.LinksDown", "Status.Lasting", "Status.KeptRecords", "Status.BackupDir", "Status.BackupLocal",
+	"Status.LinksDown", "Status.Lasting", "Status.KeptRecords", "Status.BackupDir", "Status.BackupLocal", "Status.BackupKeep",
 	"Manager.MemberRefusal", "Manager.MixedReleases", "Manager.StopMigrates",
 	"Member.Known", "Member.Damage", "Member.NeededForQuorum", "Member.LeftRunning",
 	"Service.Manual", "Service.MaxRestarts", "Service.Discrepancy", "Service.FailedResources", "Service.AwaitsCapacity",

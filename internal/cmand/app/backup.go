@@ -106,8 +106,9 @@ func (b backupRun) save(ctx context.Context, service string) (r cluster.BackupRe
 	vm, tail := strings.TrimPrefix(service, "vm:"), proc.Tail(4<<10)
 	cmd := exec.Command("clusvcadm", "--hold", service, "--", b.script, vm, filepath.Join(b.status.BackupDir, vm))
 	cmd.Stdout, cmd.Stderr = b.log, io.MultiWriter(b.log, tail)
+	cmd.Env = append(os.Environ(), fmt.Sprint("VM_BACKUP_KEEP=", b.status.BackupKeep))
 	if b.status.BackupLocal {
-		cmd.Env = append(os.Environ(), "VM_BACKUP_LOCAL=1")
+		cmd.Env = append(cmd.Env, "VM_BACKUP_LOCAL=1")
 	}
 	err := cmd.Run()
 	if slices.ContainsFunc(notRunningHere, func(refusal cluster.Result) bool { return refusal.ExitStatus() == cmd.ProcessState.ExitCode() }) {

@@ -23,7 +23,7 @@ type backupCmand struct {
 }
 
 func (c backupCmand) Status(context.Context) (cluster.Status, error) {
-	return cluster.Status{Local: 1, BackupDir: "/backup", Services: c.services}, nil
+	return cluster.Status{Local: 1, BackupDir: "/backup", BackupKeep: 7, Services: c.services}, nil
 }
 
 func (c backupCmand) ReportBackup(_ context.Context, r cluster.BackupReport) (wire.Answer, error) {
@@ -34,7 +34,7 @@ func (c backupCmand) ReportBackup(_ context.Context, r cluster.BackupReport) (wi
 // runBackups returns the exit status and the reports of a run. The backup of vm:bad fails, and vm:moved runs elsewhere.
 func runBackups(t *testing.T, timer string, services []cluster.Service) (status int, reports []string) {
 	bin := t.TempDir()
-	script := fmt.Sprintf("#!/bin/sh\ncase $2 in vm:bad) printf 'a log\\n%%s\\n' \"$*\" >&2; exit 1;; vm:moved) exit %d; esac\n", cluster.Forward.ExitStatus())
+	script := fmt.Sprintf("#!/bin/sh\ncase $2 in vm:bad) printf 'a log\\n%%s\\n' \"$* keep $VM_BACKUP_KEEP\" >&2; exit 1;; vm:moved) exit %d; esac\n", cluster.Forward.ExitStatus())
 	if err := os.WriteFile(bin+"/clusvcadm", []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestBackupOfAllVMs(t *testing.T) {
 		{Name: "vm:bad", Owner: 1, Backup: due}, {Name: "vm:moved", Owner: 1, Backup: due}, {Name: "vm:recent", Owner: 1, Backup: recent},
 		{Name: "vm:good", Owner: 1, Backup: due}, {Name: "vm:excluded", Owner: 1}, {Name: "vm:elsewhere", Owner: 2, Backup: due},
 		{Name: "vm:stopping", Owner: 1, State: cluster.Stopping, Backup: due}}
-	const bad = "vm:bad=--hold vm:bad -- script bad /backup/bad [vm:moved]"
+	const bad = "vm:bad=--hold vm:bad -- script bad /backup/bad keep 7 [vm:moved]"
 	for timer, want := range map[string][]string{
 		"vm-backup.timer": {"[vm:bad]", bad, "[vm:good]", "vm:good= []"},
 		"":                {"[vm:bad]", bad, "[vm:recent]", "vm:recent= [vm:good]", "vm:good= []"},

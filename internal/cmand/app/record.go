@@ -66,10 +66,22 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 		}
 		return nil
 	})
+	paths := recordSubcommand("paths", "VM", "list the files that a backup needs besides the disks, the record first", func(_ *cli.Context, service string) error {
+		stored, err := vmrecord.Read(files(), service, vmrecord.Current)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(stdout, files().Path(service, vmrecord.Current))
+		for _, path := range hypervisor.SharedStateFiles(stored.Record) {
+			fmt.Fprintln(stdout, path)
+		}
+		return nil
+	})
+	paths.Hidden = true // for vm-backup
 	return &cli.Command{
 		Name: "record", Usage: "list, show and restore the stored generations of a VM", HideHelpCommand: true,
 		Description: "Example:\n  cmand record restore vm:web definition-3",
-		Subcommands: []*cli.Command{list, show, restore, dismiss}, OnUsageError: list.OnUsageError,
+		Subcommands: []*cli.Command{list, show, restore, dismiss, paths}, OnUsageError: list.OnUsageError,
 		Action: func(*cli.Context) error {
 			return usageError{errors.New("usage: cmand record list|show|restore|dismiss VM [ID]")}
 		},

@@ -73,6 +73,15 @@ func onSharedStorage(path string) bool {
 	return slices.Contains(sharedFileSystems, uint32(st.Type))
 }
 
+// SharedStateFiles returns the paths of the UEFI variables and the TPM state that a record omits, because they are on a
+// shared file system.
+func SharedStateFiles(r vmrecord.Record) []string {
+	domain, _ := domxml.Parse(r.Definition) // an unreadable definition names no file
+	return slices.DeleteFunc([]string{nvramPath(domain, domain.Name), tpmPath(domain, r.UUID)}, func(path string) bool {
+		return unix.Access(path, unix.F_OK) == unix.ENOENT || !onSharedStorage(path)
+	})
+}
+
 // stateFileNames lists the files of a UEFI variable store or TPM state, relative to path, without swtpm's lock
 // and temporary files.
 func stateFileNames(path string) ([]string, error) {

@@ -53,9 +53,10 @@ type Status struct {
 	Device *QuorumDevice `json:"quorum_device,omitempty"`
 	// Reboot is the latest rolling reboot, even if it has ended. It is nil if there was none, and without quorum.
 	Reboot *RebootPlan `json:"reboot,omitempty"`
-	// BackupDir and BackupLocal are the attributes backup and backup_local of <rm>.
+	// BackupDir, BackupLocal and BackupKeep are the attributes backup, backup_local and backup_keep of <rm>.
 	BackupDir   string `json:"backup_dir,omitempty"`
 	BackupLocal bool   `json:"backup_local,omitempty"`
+	BackupKeep  int    `json:"backup_keep,omitempty"`
 	// KeptRecords lists the VMs that have a record but are not in cluster.conf, by service name. The value is the
 	// absent node that the VM would wait for if it were added, or 0. Only cmand's own validator sees this field.
 	KeptRecords map[string]NodeID `json:"-"`

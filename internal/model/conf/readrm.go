@@ -28,11 +28,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	r.flag(rm, "remember_state", &c.RememberState)
 	r.flag(rm, "start_guard", &c.StartGuard)
 	r.wholeSeconds(rm, "busy_timeout", &c.BusyTimeout)
-	r.flag(rm, "backup_local", &c.BackupLocal)
-	r.text(rm, "backup", &c.BackupDir)
-	if c.BackupDir != "" && c.BackupDir[0] != '/' {
-		r.warn(rm, "backup", "backup %q is not an absolute path; name a directory, or remove the attribute", c.BackupDir)
-	}
+	r.backups(rm, c)
 	r.toggle(rm, consoleToggle, &c.OperatorConsole)
 	r.toggle(rm, drbdToggle, &c.ManageDRBD)
 	r.toggle(rm, guestShutdownToggle, &r.set.services["vm"].VM.Guest.StaysOff)
@@ -79,6 +75,20 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	}
 	r.services(rm, shared, c)
 	r.checkFaultFencing(rm, c)
+}
+
+func (r *reader) backups(rm *etree.Element, c *Config) {
+	r.flag(rm, "backup_local", &c.BackupLocal)
+	r.text(rm, "backup", &c.BackupDir)
+	if c.BackupDir != "" && c.BackupDir[0] != '/' {
+		r.warn(rm, "backup", "backup %q is not an absolute path; name a directory, or remove the attribute", c.BackupDir)
+	}
+	switch keep, given := attr(rm, "backup_keep"); { // "2w" must not delete all but two backups
+	case isNumber(keep) && atoi(keep) > 0:
+		c.BackupKeep = atoi(keep)
+	case given:
+		r.ignore(rm, "backup_keep", "backup_keep %q is ignored, so no backup is deleted: expected a number of backups, at least 1", keep)
+	}
 }
 
 // faultRecovery reads the settings for faults that do not bring a node down, such as storage or uplink

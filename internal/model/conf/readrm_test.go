@@ -2,6 +2,7 @@ package conf
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,5 +96,14 @@ func TestResourceDefaults(t *testing.T) {
 	}
 	if s.RestartExpire != 7*24*time.Hour || s.MaxRestarts != 0 || a.RestartExpire != 0 {
 		t.Errorf("service:s = %+v", s)
+	}
+}
+
+func TestOnlyAPlainNumberLimitsTheBackups(t *testing.T) {
+	for value, want := range map[string]int{"14": 14, "1": 1, "2w": 0, "1.5": 0, "0": 0, "-3": 0, "all": 0} {
+		c, faults := parse(t, strings.Replace(two(""), "<rm", `<rm backup="/backup" backup_keep="`+value+`"`, 1)).Config()
+		if c.BackupKeep != want || (len(faults) == 0) != (want > 0) {
+			t.Errorf("backup_keep=%q keeps %d, with the faults %v; want %d, and a fault if that is 0", value, c.BackupKeep, faults, want)
+		}
 	}
 }

@@ -186,6 +186,7 @@ var rmRules = []Rule{
 			{"start_guard", Flag, "", "1", "Install a libvirt hook on each node that refuses to start or migrate a managed VM where the cluster does not allow it.", Extension},
 			{"busy_timeout", Number, "s", "3600", "Time for which a drain or a shutdown waits for a VM that has a libvirt job, frozen file systems or a hold.", Extension},
 			{"backup", Text, "", "", "Directory on a share that all nodes mount. Each VM is saved there at 02:00, and a failure is an alarm; see vm-backup(8).", Extension},
+			{"backup_keep", Number, "", "", "Number of backups that remain of each VM. Older ones are deleted when a new one is complete. Without the attribute, nothing is deleted.", Extension},
 			{"backup_local", Flag, "", "0", "Allow the directory of backup to be on a node's system disk. Its backups are then lost with that node.", Extension},
 			{"guest_shutdown", "restart|disable", "", "restart", "What happens to a VM whose guest powers itself off. With restart, its recovery policy applies. With disable, it stays off until you run clusvcadm -e.", Extension},
 			{"drbd", "manual|manage", "", "manual", "With manage, cmand brings up the DRBD resources that are disks of VMs, and makes each Primary where its VM runs; see cluster-storage(5).", Extension},

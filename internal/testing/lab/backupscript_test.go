@@ -11,7 +11,6 @@ import (
 // TestBackupScripts interrupts vm-backup, and compares what it has saved with the disks.
 func TestBackupScripts(t *testing.T) {
 	prereq.Long(t)
-	prereq.Programs(t, "virtnbdbackup")
 	p, images := newToolPair(t, 2), newShare(t, "qcow") // on the pair's share, a backup would count as a write of the guest
 	dir := sharePath(images.name)
 	for _, h := range p.Hosts {
@@ -41,20 +40,19 @@ sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,;
 		shell(t, p.host1, "clusvcadm --undrain "+p.host1.ClusterName())
 	})
 	p.step(t, "signals", func(t *testing.T) {
-		// The hook stops virtnbdbackup once its job exists.
-		must(t, p.host1.WriteFile("/root/slow/sitecustomize.py", "import nbd, time\nnbd.NBD.connect_uri = lambda *_: time.sleep(600)\n", 0o644))
+		must(t, p.host1.WriteFile("/root/slow/qemu-img", "#!/bin/sh\n[ $1 != rebase ] || exec sleep 600\nexec /usr/bin/qemu-img \"$@\"\n", 0o755))
 		interrupt := func(signal string) {
-			running := inBackground(t, p.host1, "PYTHONPATH=/root/slow "+backup)
-			awaitScript(t, p.host1, "virsh backup-dumpxml web")
-			if shell(t, p.host1, "pkill -"+signal+" -x 'vm-backup|virtnbdbackup'"); running().Exit == 0 {
+			running := inBackground(t, p.host1, "PATH=/root/slow:$PATH "+backup)
+			awaitScript(t, p.host1, "virsh backup-dumpxml web && pgrep -fx 'sleep 600'")
+			if shell(t, p.host1, "pkill -"+signal+" -x vm-backup; pkill -"+signal+" -fx 'sleep 600'; true"); running().Exit == 0 {
 				t.Fatal("the interrupted backup succeeded")
 			}
 		}
 		shell(t, p.host1, backup)
 		interrupt("TERM")
-		run(t, p.host1, "ls", saved+"/hda.full.data")
+		restores(t, saved+"/hda.qcow2", "/root/system")
 		wantFailure(t, p.host1, "virsh backup-dumpxml web")
-		starved := inBackground(t, p.host1, "VM_BACKUP_SCRATCH=/media PYTHONPATH=/root/slow "+backup)
+		starved := inBackground(t, p.host1, "VM_BACKUP_SCRATCH=/media PATH=/root/slow:$PATH "+backup)
 		awaitScript(t, p.host1, "virsh backup-dumpxml web | grep /media/ && fallocate -l 100M /media/filler")
 		if out := starved(); out.Exit == 0 || !strings.Contains(out.Stderr, "/media has less than") {
 			t.Fatalf("the backup without scratch space: %+v", out)
@@ -62,15 +60,36 @@ sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,;
 		wantFailure(t, p.host1, "virsh backup-dumpxml web")
 		interrupt("KILL")
 		awaitStatus(t, p.host2, "the command of its hold has ended, but a backup is running")
-		shell(t, p.host1, backup+" && "+backup+" && virtnbdrestore -U qemu:///system -i "+saved+" -o /root/files")
-		restores(t, "/root/files/web.qcow2", "/root/system")
+		shell(t, p.host1, backup+" && for d in "+dir+"/backup/2*; do qemu-img check -q $d/hda.qcow2 || exit; done")
+		restores(t, saved+"/hda.qcow2", "/root/system")
 		awaitScript(t, p.host2, "! clustat --json | grep 'of its hold'")
 	})
 	p.step(t, "a LUN", func(t *testing.T) {
 		shell(t, p.host1, "virsh attach-disk web "+lunPath("spare")+" vdb && "+backup)
 		restores(t, saved+"/hda.qcow2", "/root/system")
 		restores(t, saved+"/vdb.qcow2", "/root/data")
-		wantFailure(t, p.host1, hold+"-- /root/vm-backup web /mnt", "has not completed")
-		wantFailure(t, p.host1, "virsh backup-dumpxml web")
 	})
+	p.step(t, "two at once", func(t *testing.T) {
+		shell(t, p.host1, "n=$(ls -d "+dir+"/backup/2* | wc -l); "+backup+" & "+backup+" && wait $! && [ $(ls -d "+dir+"/backup/2* | wc -l) = $((n + 2)) ]")
+		restores(t, saved+"/vdb.qcow2", "/root/data")
+	})
+	p.step(t, "a file system that is nearly full", func(t *testing.T) { p.spareGuests(t, hold+"-- /root/vm-backup web /mnt/web") })
+}
+
+// spareGuests requires that no backup to /mnt takes its last twentieth, which is 2 MiB.
+func (p *toolPair) spareGuests(t *testing.T, backup string) {
+	// This qemu-img notes the free blocks when the real one has ended, before the script removes its files.
+	must(t, p.host1.WriteFile("/root/noting/qemu-img", "#!/bin/sh\n/usr/bin/qemu-img \"$@\"; status=$?\nstat -f -c %a /mnt >>/root/free; exit $status\n", 0o755))
+	backup = "PATH=/root/noting:$PATH " + backup
+	refused := func() {
+		t.Helper()
+		wantFailure(t, p.host1, backup, "too little free space")
+		wantFailure(t, p.host1, "virsh backup-dumpxml web")
+		shell(t, p.host1, "[ $(sort -n /root/free | head -n 1) -gt 400 ] || ! cat /root/free")
+	}
+	shell(t, p.host1, "mount -o remount,size=40m /mnt && fallocate -l 20M /mnt/guest")
+	refused()
+	shell(t, p.host1, "rm /mnt/guest && "+backup+" && "+backup+" && dd if=/dev/urandom of="+lunPath("spare")+" bs=1M count=16 oflag=direct")
+	refused()
+	shell(t, p.host1, "qemu-img convert /mnt/web/current/vdb.qcow2 /root/restored && cmp /root/restored /root/data && [ $(ls -d /mnt/web/2* | wc -l) = 2 ]")
 }

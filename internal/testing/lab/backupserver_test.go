@@ -3,7 +3,6 @@ package lab
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -123,16 +122,13 @@ func TestBackupServerFaults(t *testing.T) {
 	})
 	p.step(t, "the next backup", func(t *testing.T) {
 		wantFailure(t, p.host1, "mount -t tmpfs -o size=4m none /mnt; VM_BACKUP_SCRATCH=/mnt "+backupOfWeb, "/mnt has only 4 MiB free")
-		// The script of release 0.9 has left a push job, and a power cut a scratch file.
-		const push = "<domainbackup><disks><disk name='vdb' type='file'><target file='/srv/backup/web/old.qcow2'/></disk></disks></domainbackup>"
-		must(t, p.host1.WriteFile("/root/push.xml", push, 0o644))
-		shell(t, p.host1, "virsh 'backup-begin web /root/push.xml; blockjob web vdb --bandwidth 1' && touch /var/tmp/vm-backup.$(virsh domuuid web).old")
+		shell(t, p.host1, "touch /var/tmp/vm-backup.$(virsh domuuid web).old") // as after a power cut
 		shell(t, p.host1, backupOfWeb+` && [ -z "$(ls /var/tmp)" ] && qemu-img compare /srv/backup/web/current/vdb.qcow2 -U `+lunPath("spare"))
 	})
 }
 
 // waitingCopy stands in for qemu-img. It lets the guest write before the copy begins.
-const waitingCopy = "#!/bin/sh\ntouch /root/copies; until [ -e /root/written ]; do sleep 0.1; done\nexec /usr/bin/qemu-img \"$@\"\n"
+const waitingCopy = "#!/bin/sh\n[ $1 != rebase ] || { touch /root/copies; until [ -e /root/written ]; do sleep 0.1; done; }\nexec /usr/bin/qemu-img \"$@\"\n"
 
 func (p backupSite) retryOnServer(t *testing.T) {
 	must(t, p.host1.WriteFile("/root/waiting/qemu-img", waitingCopy, 0o755))
@@ -186,33 +182,4 @@ func (p backupSite) longHang(t *testing.T) {
 	if saved := sectorIn(t, p.host1.Path("/root/hda")).Count; saved < before || saved > after {
 		t.Errorf("the backup has write %d; want one from %d to %d", saved, before, after)
 	}
-}
-
-// BenchmarkBackup saves a full LUN of 2 GiB to a share, with vm-backup of this and of the previous release in turn.
-func BenchmarkBackup(b *testing.B) {
-	l := rack(b, 1, programs(b)...)
-	_, err := l.AddVolume(b.Context(), "data", 2<<30)
-	allSucceed(b, err, l.PowerOn(b.Context()))
-	h, w := l.Hosts[0], writer{name: "web", share: newShare(b, "pair")}
-	w.share.mount(b, h)
-	newShare(b, "backup").mount(b, h)
-	w.define(b, h)
-	installBackupScript(b, h)
-	previous, err := exec.Command("sh", "-c", "git show $(cat ../../../testdata/previous/commit):contrib/backup/vm-backup").Output()
-	allSucceed(b, err, h.WriteFile("/root/previous", string(previous), 0o755), h.WriteFile("/root/bin/clusvcadm", "#!/bin/sh\n", 0o755))
-	run(b, h, "sh", "-ec", "head -c 2G /dev/urandom >$0; virsh attach-disk --config --cache none web $0 vdb; virsh start web", lunPath("data"))
-	seconds := func(script string) float64 {
-		run(b, h, "sh", "-c", "rm -rf /srv/backup/web; sync")
-		began := time.Now()
-		run(b, h, "sh", "-c", "PATH=/root/bin:$PATH "+script+" web /srv/backup/web")
-		return time.Since(began).Seconds()
-	}
-	results := samples{}
-	for b.Loop() {
-		before, now := seconds("/root/previous"), seconds("/root/vm-backup")
-		results.add("previous-s", before)
-		results.add("this-s", now)
-		results.add("this/previous", now/before)
-	}
-	results.report(b)
 }

@@ -135,7 +135,7 @@ func startCephCluster(t *testing.T, l *Lab, c cephServer, monitor, rm string) (k
 	return key
 }
 
-// TestStorageCeph runs a writing guest on RBD, set up as in docs/storage.md. The guest is migrated and loses its host.
+// TestStorageCeph runs a writing guest on RBD, set up as in docs/storage.md. The guest is migrated, loses its host, and is restored.
 func TestStorageCeph(t *testing.T) {
 	prereq.Long(t)
 	l := start(t, 2, programs(t)...)
@@ -186,6 +186,14 @@ func TestStorageCeph(t *testing.T) {
 	if out := try(t, host1, "sh", "-c", "cmand doctor; clustat --json; cat /var/log/cmand.log /var/log/cluster/*"); strings.Contains(out.Stdout+out.Stderr, key) {
 		t.Error("the Ceph key is in a log or a reply")
 	}
+
+	installBackupScript(t, host1)
+	shell(t, host1, "for night in 1 2; do VM_BACKUP_LOCAL=1 clusvcadm --hold vm:vm1 -- /root/vm-backup vm1 /root/backup || exit; done; [ $(stat -c %h /root/backup/current/hda.base) = 2 ]")
+	shell(t, host1, "qemu-img convert /root/backup/current/hda.qcow2 /root/saved")
+	saved := sectorIn(t, host1.Path("/root/saved"))
+	ceph.awaitWrite(t, "the guest writes after the backup", func(s writerSector) bool { return s.Count > saved.Count })
+	shell(t, host1, "cd /root; clusvcadm --force-off vm:vm1 && qemu-img convert -n -t none -O raw backup/current/hda.qcow2 rbd:vms/vm1:mon_host="+storageAddress+":id=libvirt:keyfile=libvirt.key")
+	ceph.awaitWrite(t, "the disk is restored", func(s writerSector) bool { return s == saved })
 }
 
 // TestStorageCephFaults keeps a guest whose probe fails, and restarts one that has lost its own connection.

@@ -57,6 +57,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		inRotation(stockEntry("vm trial", "bookworm", "-hosts=3 "+trial)),
 		inRotation(stockEntry("vm storage bookworm", "bookworm", documents+"storage.md")),
 		stockEntry("vm multipath", "bookworm", "-watchdog "+documents+"writer.md "+documents+"multipath.md"),
+		stockEntry("vm backup", "bookworm", "-hosts=1 "+documents+"writer.md "+documents+"backup.md"),
 		previousReleaseEntry("container upgrade", "-watchdog", "upgrade.md"),
 		previousReleaseEntry("container rollback", "", "rollback.md"),
 		stockEntry("container running guests", "bookworm", "-containers -watchdog -volumes=witness,web,db "+documents+"writer.md "+documents+"running.md"),
@@ -180,7 +181,7 @@ func platformSetup(test string) []string {
 		return []string{deps, "make -s -j1 deps-packages packages ARCH=arm64"}
 	case strings.Contains(test, "RHEL"), strings.Contains(test, "SELinux"):
 		return []string{deps}
-	case strings.Contains(test, "MixedLibvirt"):
+	case strings.Contains(test, "MixedLibvirt"), strings.Contains(test, "Debian13"):
 		return []string{labDir + "/deps.sh libvirt13"}
 	}
 	return nil
