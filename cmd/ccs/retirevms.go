@@ -15,8 +15,9 @@ const undefineScript = `[ ! -e "$s/guard.json" ] || rm -f /etc/libvirt/hooks/qem
 while read -r name; do
 	file=/etc/libvirt/qemu/$name.xml
 	[ -e "$file" ] || continue
+	uuid=$(xmllint --xpath 'string(/domain/uuid)' "$file") # virsh would take a name that is a number for an ID
 	[ "$(stat -c %m "$(readlink -f "$file")")" = "$(stat -c %m /etc)" ] && [ ! -e "/run/libvirt/qemu/$name.xml" ] &&
-		virsh -c ` + conf.DefaultURI + ` undefine --keep-nvram --keep-tpm --managed-save --snapshots-metadata --checkpoints-metadata --domain "$name" </dev/null >/dev/null 2>&1 ||
+		virsh -c ` + conf.DefaultURI + ` undefine --keep-nvram --keep-tpm --managed-save --snapshots-metadata --checkpoints-metadata --domain "$uuid" </dev/null >/dev/null 2>&1 ||
 		printf '%s\n' "$name"
 done`
 

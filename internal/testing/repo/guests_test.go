@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // The remaining guests need all that cmand's VMs need.
@@ -30,16 +32,17 @@ var guestFakes = map[string]string{
 	"systemctl": `case $* in is-system-running) echo $STATE ;; *) [ -n "$LIBVIRT_GUESTS" ] ;; esac`,
 	"findmnt":   `case $* in *gfs.img) echo gfs2 ;; *) echo ext4 ;; esac`,
 	"sleep":     `set -- $ROOT/run/libvirt/qemu/*; [ $# = 1 ] || exec /bin/sleep 0.05`,
-	"virsh": `for name; do :; done
+	"virsh": `for uuid; do :; done
+name=$(echo "$uuid" | sed -n 's/-/ /g; s/^id //p') # a name could be the ID of another guest
 case $* in
 *domblklist*) echo " vda /images/$name.img" ;;
-*domuuid*) echo "id-$name" | tr ' ' - ;;
 *shutdown*) [ "$name" = deaf ] || rm -f "$ROOT/run/libvirt/qemu/$name.xml" ;;
 *destroy*) rm "$ROOT/run/libvirt/qemu/$name.xml" ;;
 esac`,
 }
 
 func TestGuestsScript(t *testing.T) {
+	prereq.Programs(t, "xmllint")
 	script, err := os.ReadFile("contrib/etc/guests")
 	if err != nil {
 		t.Fatal(err)
@@ -55,12 +58,13 @@ func TestGuestsScript(t *testing.T) {
 	} {
 		root := t.TempDir()
 		files := map[string]string{"etc/cluster/cluster.conf": "", "var/lib/libvirt/libvirt-guests": list,
-			"guests": regexp.MustCompile(`(?m)^(conf|list|status)=`).ReplaceAllString(string(script), "$0"+root)}
+			"guests": regexp.MustCompile(`(?m)^(conf|list|definitions|status)=`).ReplaceAllString(string(script), "$0"+root)}
 		for name, text := range guestFakes {
 			files["bin/"+name] = "#!/bin/sh\n" + text + "\n"
 		}
 		for name := range strings.SplitSeq(all, ",") {
-			files["run/libvirt/qemu/"+name+".xml"] = ""
+			domain := "<domain><uuid>id-" + strings.ReplaceAll(name, " ", "-") + "</uuid></domain>"
+			files["etc/libvirt/qemu/"+name+".xml"], files["run/libvirt/qemu/"+name+".xml"] = domain, "<domstatus>"+domain+"</domstatus>"
 		}
 		for name, text := range files {
 			path := filepath.Join(root, name)
