@@ -17,6 +17,7 @@ type RestoreRecord struct {
 	Copy        string `json:"copy"`                   // an ID printed by `cmand record list`
 	ForgetDisks bool   `json:"forget_disks,omitempty"` // use the restored definition's disks, even if the VM last used others
 	MovedDisks  bool   `json:"moved_disks,omitempty"`  // accept local files in the place of shared disks
+	KeepDisks   bool   `json:"keep_disks,omitempty"`   // keep the present definition's disks, and their snapshots
 }
 
 // SyncRecord calls [RecordBackend.SyncRecord].

@@ -40,7 +40,8 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 	})
 	restore := recordSubcommand("restore", "VM ID", "make a copy the newest record of a stopped VM", func(c *cli.Context, service string) error {
 		getopt.Changing(stdout)
-		req := wire.RestoreRecord{Service: service, Copy: c.Args().Get(1), ForgetDisks: c.Bool("forget-disks"), MovedDisks: c.Bool("moved-disks")}
+		req := wire.RestoreRecord{Service: service, Copy: c.Args().Get(1),
+			KeepDisks: c.Bool("keep-disks"), ForgetDisks: c.Bool("forget-disks"), MovedDisks: c.Bool("moved-disks")}
 		answer, err := wire.New(p.socket).RestoreRecord(c.Context, req)
 		switch {
 		case err != nil:
@@ -52,6 +53,7 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 		return nil
 	})
 	restore.Flags = []cli.Flag{
+		&cli.BoolFlag{Name: "keep-disks", Usage: "keep the VM's present disks and snapshots, as after you have written a backup to them"},
 		&cli.BoolFlag{Name: "forget-disks", Usage: "use the disks in the definition, even if the VM last ran on others"},
 		&cli.BoolFlag{Name: "moved-disks", Usage: "accept replaced devices and backing files, a newer overlay, and local files in the place of shared disks"},
 	}

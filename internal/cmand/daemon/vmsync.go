@@ -177,7 +177,7 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 
 // RestoreRecord makes a copy from this node's store the newest record of a stopped VM.
 func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord) (wire.Answer, error) {
-	return s.restore(ctx, req.Service, req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Storage: req.MovedDisks})
+	return s.restore(ctx, req.Service, req.Copy, vmrecord.Forget{Disks: req.ForgetDisks, Storage: req.MovedDisks, CopiedDisks: req.KeepDisks})
 }
 
 func (s *recordSyncer) restore(ctx context.Context, service, id string, forget vmrecord.Forget) (wire.Answer, error) {

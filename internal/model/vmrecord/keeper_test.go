@@ -3,11 +3,13 @@ package vmrecord
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 )
 
 // stubHost reports one state and records what is removed.
@@ -81,6 +83,26 @@ func TestRestoreChecksNameAndDisks(t *testing.T) {
 		if got := fmt.Sprint(checkRestorable("a", Record{Definition: definition, Disks: ranOnCopy})); !strings.Contains(got, want) {
 			t.Errorf("%s: %s; want %s", definition, got, want)
 		}
+	}
+}
+
+func TestRestoreOntoThePresentDisks(t *testing.T) {
+	saved := Record{UUID: "u", Definition: domainWith(t, "vda=/base vdb=/detached vdc=/same").String(), Metadata: Metadata{Snapshots: []Snapshot{{Name: "deleted"}}},
+		TPM: &State{Path: "/tpm", Files: map[string][]byte{"state": []byte("saved")}}}
+	present := Record{UUID: "u", Definition: domainWith(t, "vda=/overlay vdc=/same vdd=/attached").String(), Metadata: Metadata{Snapshots: []Snapshot{{Name: "new"}}},
+		Disks: []Disk{{Target: "vda", Source: "/overlay", Backing: []string{"/base"}}}}
+	k, _, svc := newKeeper(t, present)
+	put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}, saved)
+	put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 2, Holder: 1}, present)
+	payload, err := k.Restore(t.Context(), &svc, "definition-1", Forget{CopiedDisks: true})
+	must(t, err)
+	got, err := Decode(payload)
+	must(t, err)
+	if disks, want := domxml.DisksOf(got.Definition), domxml.DisksOf(present.Definition); !slices.Equal(disks, want) {
+		t.Errorf("the disks are %v; want %v", disks, want)
+	}
+	if !slices.Equal(got.Snapshots, present.Snapshots) || !got.TPM.SameContent(saved.TPM) {
+		t.Errorf("the snapshots are %v, and the TPM has %q; want the present ones, and the saved one", got.Snapshots, got.TPM.Files)
 	}
 }
 

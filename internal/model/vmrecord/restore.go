@@ -13,8 +13,11 @@ import (
 	"fangnetz/internal/sys/blockdev"
 )
 
-// Forget selects what a restore does not take over from the newest record.
+// Forget selects what a restore does not take over from the newest record, or from the copy.
 type Forget struct {
+	// CopiedDisks stands for the writable disks, snapshots and checkpoints of the copy. Those of the newest record stay.
+	CopiedDisks bool
+
 	Disks   bool // the images that the VM last ran on
 	Storage bool // the kind of storage that holds each image, and its device's identity
 	// Replaced has the identities that take the place of recorded ones, by image.
@@ -32,6 +35,13 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 		return nil, err
 	}
 	newest := k.newest(svc)
+	if forget.CopiedDisks && newest.Definition != "" {
+		c.Metadata = newest.Metadata
+		c.Definition, err = withDisksOf(newest.Definition, c.Definition)
+		if err != nil {
+			return nil, err
+		}
+	}
 	if c.Storage = nil; !forget.Storage {
 		c.Storage = maps.Clone(newest.Storage)
 	}
@@ -67,6 +77,35 @@ func (k Keeper) Restore(ctx context.Context, svc *conf.Service, id string, forge
 	return c.withoutIdentity().Encode()
 }
 
+// withDisksOf returns a definition with the writable disks of the present one. A disk that both have keeps its address.
+func withDisksOf(present, definition string) (string, error) {
+	from, fromErr := domxml.Open(present)
+	to, toErr := domxml.Open(definition)
+	if err := cmp.Or(fromErr, toErr); err != nil {
+		return "", err
+	}
+	for i, d := range slices.Backward(to.Disks) {
+		j := from.DiskIndex(d.Target.Dev)
+		if hasNow := j >= 0 && from.Disks[j].Durable(); hasNow != d.Durable() {
+			to.DetachDisk(i)
+		}
+	}
+	for j, d := range from.Disks {
+		var err error
+		switch i := to.DiskIndex(d.Target.Dev); {
+		case !d.Durable():
+		case i < 0:
+			err = to.AttachDisk(from.DiskXML(j))
+		default:
+			err = to.ReplaceImage(i, from.DiskXML(j))
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return to.String(), nil
+}
+
 // checkNoWitness returns an error if a name of the VM's disks leads to the quorum disk on this node.
 func (k Keeper) checkNoWitness(ctx context.Context, svc conf.Service, storage StorageMap) error {
 	if k.Conf == nil || k.Conf.QuorumDisk == nil || !strings.HasPrefix(k.Conf.QuorumDisk.Device, "/dev/") {
@@ -95,8 +134,8 @@ func checkRestorable(name string, r Record) error {
 	ApplyDisks(domain, r.Disks, Unresolved)
 	for _, e := range domain.Disks {
 		if i := slices.IndexFunc(r.Disks, func(d Disk) bool { return d.Target == e.Target.Dev && d.Source != e.Image() }); i >= 0 && e.Durable() {
-			return fmt.Errorf("the copy uses %s as disk %s, but the VM last ran on %s; add --forget-disks to accept that, "+
-				"and correct the definition before the start if necessary", e.Image(), e.Target.Dev, r.Disks[i].Source)
+			return fmt.Errorf("the copy uses %s as disk %s, but the VM last ran on %s; add --keep-disks to stay on that image, "+
+				"or --forget-disks to return to the other", e.Image(), e.Target.Dev, r.Disks[i].Source)
 		}
 	}
 	return nil
