@@ -87,7 +87,7 @@ func (r *reader) backups(rm *etree.Element, c *Config) {
 	case isNumber(keep) && atoi(keep) > 0:
 		c.BackupKeep = atoi(keep)
 	case given:
-		r.ignore(rm, "backup_keep", "backup_keep %q is ignored, so no backup is deleted: expected a number of backups, at least 1", keep)
+		r.ignore(rm, "backup_keep", "backup_keep %q is ignored: expected a number of backups, at least 1; remove the attribute to keep all", keep)
 	}
 }
 

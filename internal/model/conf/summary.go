@@ -53,7 +53,7 @@ func (d *Document) summaries() []summary {
 		property{key: "failback_delay", value: sec(c.FailbackDelay)},
 		property{key: "start_guard", value: bit(c.StartGuard)}, property{key: "busy_timeout", value: sec(c.BusyTimeout)}, consoleToggle.property(c.OperatorConsole),
 		drbdToggle.property(c.ManageDRBD), property{key: "backup", value: c.BackupDir}, property{key: "backup_local", value: bit(c.BackupLocal)},
-		property{key: "backup_keep", value: strconv.Itoa(c.BackupKeep)},
+		property{key: "backup_keep", value: strings.TrimPrefix(strconv.Itoa(c.BackupKeep), "0")},
 		property{key: "shutdown_policy", value: c.ShutdownPolicy}, property{key: "shutdown_timeout", value: c.shutdownTimeoutText()}))
 	for _, fd := range c.Domains {
 		var members []string

@@ -19,24 +19,24 @@ func TestBackupOfUEFIAndTPM(t *testing.T) {
 	p.form(t)
 	enable(t, p.host1, "win")
 	guest.awaitWrite(t, p.host1, "at the first boot")
-	restore := func(from, to *Host, step string) {
+	restore := func(from, to *Host, change, image, step string) {
 		t.Helper()
 		saved := guest.number
-		shell(t, from, "clusvcadm --hold vm:win -- /root/vm-backup win "+dir+"/backup")
+		shell(t, from, "clusvcadm --hold vm:win -- /root/vm-backup win "+dir+"/backup && "+change)
 		guest.write(t, from, "after the backup")
-		run(t, to, "sh", "-ec", `clusvcadm --force-off vm:win; cd $0/backup/current; qemu-img convert -n -t none -O qcow2 vda.qcow2 $0/win.qcow2
-install -D -m 600 record /var/lib/cmand/records/vm:win/backup-1; cmand record restore vm:win backup-1
-`+step+"; clusvcadm --start vm:win -m "+to.ClusterName(), dir)
+		run(t, to, "sh", "-ec", `clusvcadm --force-off vm:win; cd $0/backup/current; qemu-img convert -n -t none -O qcow2 vda.qcow2 $0/$1
+install -D -m 600 record /var/lib/cmand/records/vm:win/backup-1; cmand record restore --keep-disks vm:win backup-1
+`+step+"; clusvcadm --start vm:win -m "+to.ClusterName(), dir, image)
 		guest.number = saved
 		guest.awaitWrite(t, to, "after the restore")
 	}
-	restore(p.host1, p.host1, "[ ! -e firmware.tar ]")
-	restore(p.host1, p.host2, "[ ! -e firmware.tar ]")
+	restore(p.host1, p.host1, "true", "win.qcow2", "[ ! -e firmware.tar ]")
+	restore(p.host1, p.host2, "virsh snapshot-create-as win overlay --disk-only", "win.overlay", "[ ! -e firmware.tar ]")
 
 	run(t, p.host2, "sh", "-ec", `clusvcadm --force-off vm:win; cp -p /var/lib/libvirt/qemu/nvram/win_VARS.fd $0
 virsh dumpxml win | sed "/<nvram/d; s,</os>,<nvram>$0</nvram>&," | virsh define /dev/stdin; clusvcadm --start vm:win -m `+p.host2.ClusterName(), variables)
 	guest.awaitWrite(t, p.host2, "with its variables on the share")
-	restore(p.host2, p.host1, "tar -xPf firmware.tar")
+	restore(p.host2, p.host1, "true", "win.overlay", "tar -xPf firmware.tar")
 }
 
 // TestBackupAfterRelease012 continues in a directory to which the vm-backup of that release has written.

@@ -73,6 +73,18 @@ sed "s,disk type='block',disk type='file',; s,dev='%[2]s,file='%[3]s/web.qcow2,;
 		shell(t, p.host1, "n=$(ls -d "+dir+"/backup/2* | wc -l); "+backup+" & "+backup+" && wait $! && [ $(ls -d "+dir+"/backup/2* | wc -l) = $((n + 2)) ]")
 		restores(t, saved+"/vdb.qcow2", "/root/data")
 	})
+	p.step(t, "a removed VM whose name is the ID of another", func(t *testing.T) {
+		run(t, p.host1, "sh", "-ec", `vm=$(virsh -q domid web | tr -d '\n')
+virsh dumpxml db | sed "/<uuid>/d; s,<name>db,<name>$vm,; s,$1,$0/other.img,; s,'block','file',; s,source dev,source file," >/root/other.xml
+cp /root/data $0/other.img; virsh create /root/other.xml; ccs --addvm $vm --activate
+until clustat -s vm:$vm | grep started; do sleep 1; done
+clusvcadm --hold vm:$vm -- /root/vm-backup $vm $0/other; cd $0/other/current; qemu-img compare hda.qcow2 /root/data
+clusvcadm --force-off vm:$vm; ccs --rmvm $vm --activate; truncate -s 0 $0/other.img
+virsh define vmconfig.xml; ccs --addvm $vm autostart=0 --activate
+qemu-img create -f raw $0/other.img 16M; qemu-img convert -n -t none -O raw hda.qcow2 $0/other.img
+install -D -m 600 record /var/lib/cmand/records/vm:$vm/backup-1; cmand record restore --keep-disks vm:$vm backup-1
+clusvcadm --start vm:$vm; cmp $0/other.img /root/data`, dir, lunPath("db"))
+	})
 	p.step(t, "a file system that is nearly full", func(t *testing.T) { p.spareGuests(t, hold+"-- /root/vm-backup web /mnt/web") })
 }
 

@@ -12,9 +12,10 @@ import (
 // The VM has the file "disk" as vda. qemu-nbd stands in for its QEMU, and the clock advances by a day with each reading.
 var backupFakes = map[string]string{
 	"virsh": `case "$*" in
-	*domuuid*) echo $UUID ;;
+	list*) printf '9 web 2\n%s web\n' $UUID ;;
+	*" web"*) exit 1 ;; # it could be the ID of another guest
 	dominfo*) echo "Persistent:     $PERSISTENT" ;;
-	dumpxml*) printf "<domain>\n  <uuid>$UUID</uuid>\n  <devices>\n    <interface>\n      <mac address='$MAC'/>\n    </interface>\n    <disk device='$DEVICE'><target dev='vda'/></disk>\n  </devices>\n</domain>\n" ;;
+	dumpxml*) printf "<domain>\n  <name>web</name>\n  <uuid>$UUID</uuid>\n  <devices>\n    <interface>\n      ${MAC:+<mac address='$MAC'/>}\n    </interface>\n    <disk device='$DEVICE'><target dev='vda'/></disk>\n  </devices>\n</domain>\n" ;;
 	backup-begin*) cat >$T/job; qemu-nbd --fork --pid-file $T/pid -rt -e 4 -x vda -f raw -k "$(sed "s/.*socket='\([^']*\)'.*/\1/" $T/job)" $T/disk >/dev/null 2>&1 ;;
 	backup-dumpxml*) cat $T/job ;;
 	*domjobabort*) rm $T/job; kill $(cat $T/pid) ;;
@@ -55,6 +56,8 @@ func TestBackupScript(t *testing.T) {
 			"2026-01-01-020000/vda.qcow2 2027-01-02-020000/notes kept/record kept/vda.base kept/vda.qcow2 kept/vmconfig.xml"},
 		"another VM with the name":      {`save; UUID=2 VM_BACKUP_KEEP=1 save; exact; days; stat -c %h "$B/current/vda.base"`, "01-02 01-03\n1"},
 		"a VM from a file without UUID": {`PERSISTENT=no; save; UUID=2 MAC=2 save; UUID=3 MAC=2 VM_BACKUP_KEEP=1 save; exact; days`, "01-02 01-04"},
+		"a VM without UUID and MAC":     {`PERSISTENT=no MAC=; save; UUID=2 VM_BACKUP_KEEP=1 save; days`, "01-03"},
+		"a copy has followed the link":  {`save; rm "$B/current"; cp -r "$B"/2* "$B/current"; poke 1 1; save; exact; days; ls "$B"/current.*/record | wc -l`, "01-02 01-03\n1"},
 		"a limit with a unit":           {`VM_BACKUP_KEEP=2w save 2>&1 || [ ! -e "$B" ]`, "vm-backup: VM_BACKUP_KEEP is '2w'; expected a number of backups"},
 		"a passed-through LUN":          {`DEVICE=lun save 2>&1 | grep -o "device='lun' for vda\|ccs .*"; [ ! -e pid ]`, "device='lun' for vda\nccs --change vm:web backup=no"},
 		"the system disk": {`VM_BACKUP_LOCAL=; $SCRIPT web /var/fangnetz-test-backup 2>&1 | grep -o 'is on the system disk'; [ ! -e /var/fangnetz-test-backup ]
