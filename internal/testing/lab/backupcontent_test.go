@@ -59,7 +59,12 @@ func TestBackupAfterRelease012(t *testing.T) {
 	run(t, p.host1, "clusvcadm", "-R", "vm:qcow")
 	p.step(t, "its checkpoints go, and a revert works", func(t *testing.T) {
 		p.internalSnapshot(t)
+		first := hashOf(t, p.host1, "qcow2", p.qcow.disks[0].image())
 		shell(t, p.host1, old+" && "+p.scribbles(p.qcow)+" && "+old)
+		shell(t, p.host1, "virtnbdrestore -U qemu:///system --raw --until virtnbdbackup.0 -d vda -i /srv/backup/qcow/current -o /root/first")
+		if hashOf(t, p.host1, "qcow2", "/root/first/v3.qcow2") != first {
+			t.Error("the full backup differs")
+		}
 		wantCheckpoints(t, "virtnbdbackup.0 virtnbdbackup.1")
 		p.backUp(t, p.qcow)
 		p.revert(t)

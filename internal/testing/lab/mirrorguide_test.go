@@ -104,7 +104,7 @@ func (r *mirrorRig) misjudgeVolume(t *testing.T) {
 }
 
 func (r *mirrorRig) backUp(t *testing.T) {
-	r.sh(t, r.host1, "for night in 1 2; do VM_BACKUP_LOCAL=1 VM_BACKUP_SCRATCH=/tmp clusvcadm --hold vm:web -- vm-backup web /backup/web; done; [ $(stat -c %h /backup/web/current/vda.base) = 2 ]")
+	r.sh(t, r.host1, "for night in 1 2; do VM_BACKUP_LOCAL=1 VM_BACKUP_SCRATCH=/tmp clusvcadm --hold vm:web -- vm-backup web /backup/web; done; [ $(stat -c %h /backup/web/current/*.base) = 2 ]")
 	r.sleep(20 * time.Second)
 }
 

@@ -48,7 +48,9 @@ func TestBackupScript(t *testing.T) {
 		"a damaged full copy is not used":    {`save; truncate -s 4M "$B/current/vda.base"; save; rm -r "$B"/2027-01-02-*; exact; days`, "01-03"},
 		"nothing is deleted without a limit": {`save; save; save; days`, "01-02 01-03 01-04"},
 		"the newest backups remain":          {`for i in 1 2 3 4; do poke $i 1; VM_BACKUP_KEEP=2 save; done; exact; days`, "01-04 01-05"},
-		"a wrong clock":                      {`echo 9 >day; save; echo 0 >day; VM_BACKUP_KEEP=1 save; exact; days`, "01-02"},
+		"a full copy of release 0.12 counts": {`save; cd "$B/current/"; mv vda.base vda.qcow2; rm record; cd $T; VM_BACKUP_KEEP=2 save; exact; days
+			VM_BACKUP_KEEP=2 save; days`, "01-02 01-03\n01-03 01-04"},
+		"a wrong clock": {`echo 9 >day; save; echo 0 >day; VM_BACKUP_KEEP=1 save; exact; days`, "01-02"},
 		"a failure deletes nothing": {`save; save; export VM_BACKUP_KEEP=1; mv disk gone; save || echo failed; mv gone disk; exact; days
 			SYNC=1 save 2>&1 | grep -o 'not its current record'; days`, "failed\n01-02 01-03\nnot its current record\n01-02 01-03 01-05"},
 		"files of others remain": {`save; save; cd "$B"; echo mine >2027-01-02-020000/notes; mv 2027-01-03-020000 kept; ln -s kept 2027-01-01-020000
