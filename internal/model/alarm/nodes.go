@@ -153,7 +153,7 @@ func (l *lister) redundancy() {
 		l.add(LinkDown, name, "cluster "+name+" to "+l.nodeName(link.Node)+" is down")
 	}
 	if l.OutageProblem != "" {
-		l.add(OutageInactive, l.Cluster.Name, "outage_timeout is not in effect: "+l.OutageProblem).plannedIf(l.Manager.MixedReleases)
+		l.add(OutageInactive, l.Cluster.Name, "outage_timeout is not in effect: "+l.OutageProblem)
 	}
 	for _, m := range l.Members {
 		if m.ClockOffset != nil {
