@@ -45,6 +45,7 @@ type Executor struct {
 	moves        *diskMoves                                 // if nil, the members are not asked before a disk move pauses its guest
 	keptLocks    func(ctx context.Context, vm string) error // may be nil
 	mayWait      func(ctx context.Context) bool             // local.Core.StopsMayWait; if nil, all stop timeouts are exact
+	renewRecord  func(context.Context, string) bool         // recordSyncer.renewRecord; may be nil
 	meter        *meter                                     // if nil, node and VM sizes are not measured
 	vmLead       time.Duration                              // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }
@@ -123,6 +124,7 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 
 func (x *Executor) executeStop(ctx context.Context, a rgmanager.Stop, t *local.Task) rgmanager.Done {
 	svc := t.Conf.Service(a.Service)
+	x.renewBeforeStop(ctx, a)
 	if a.Guarded && svc != nil {
 		if err := x.guardStop(ctx, a, t.Conf, svc.Name); err != nil {
 			return rgmanager.Done{Error: err.Error(), Unstarted: true}

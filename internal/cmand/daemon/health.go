@@ -29,6 +29,8 @@ type healthChecks struct {
 	diskRivals func(ctx context.Context, c *conf.Config, service string) []string
 	// checkRecord is Executor.checkRecord.
 	checkRecord func(ctx context.Context, c *conf.Config, svc *conf.Service, here bool) error
+	// renew is recordSyncer.renewRecord.
+	renew func(ctx context.Context, service string) (changed bool)
 	// keeper is Executor.keeper.
 	keeper func(*conf.Config) vmrecord.Keeper
 	// replacements is Daemon.replacements.

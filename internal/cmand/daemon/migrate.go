@@ -93,5 +93,5 @@ func (h *healthChecks) RecheckMigration(ctx context.Context, service, node, live
 	if awaited, _ := h.awaitsHook.Load(service); !answered || !outage && awaited != true {
 		return nil
 	}
-	return h.CheckMigration(ctx, service, node, live)
+	return h.checkTarget(ctx, service, node, live)
 }

@@ -54,6 +54,13 @@ func GuardMove(ctx context.Context, h Health, c *conf.Config, mv Move) error {
 
 // CheckMigration returns an error if a node must not take over a running VM, whose XML is `live`.
 func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live string) error {
+	if err := h.checkTarget(ctx, service, node, live); err == nil || !h.renew(ctx, service) {
+		return err
+	}
+	return h.checkTarget(ctx, service, node, live)
+}
+
+func (h *healthChecks) checkTarget(ctx context.Context, service, node, live string) error {
 	c, target, err := h.node(ctx, node)
 	if err != nil {
 		return fmt.Errorf("cannot check %s: %w", node, err)
@@ -107,6 +114,7 @@ func (h *healthChecks) checkBeforeRelocation(ctx context.Context, a wire.Action)
 	if a.Verb != cluster.Relocate {
 		return ""
 	}
+	h.renew(ctx, a.Service)
 	var owner cluster.NodeID
 	questions := map[cluster.NodeID]health.Question{}
 	h.query(ctx, func() {

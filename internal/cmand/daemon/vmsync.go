@@ -60,7 +60,8 @@ func (s *recordSyncer) openRecords(o *Options) {
 func (s *recordSyncer) recordStored(service string) {
 	s.definitions.remove(service)
 	stored, _ := s.executor.Records.Newest(service) // the start of the VM reports an unreadable record
-	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks, stored.File.Former, stored.Storage, stored.Libvirt))
+	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks, stored.File.Former, stored.Storage, stored.Libvirt,
+		stored.Chains.Backing, stored.Chains.Overlays, stored.Chains.Foreign))
 	// Repeat the VM's readiness check only if its definition, disks or devices have changed, and not after every
 	// change to its TPM state.
 	if before, _ := s.checked.Swap(service, requirements); before != requirements {

@@ -33,7 +33,7 @@ func (x *Executor) keeper(c *conf.Config) vmrecord.Keeper {
 func (x *Executor) refreshRecord(ctx context.Context, a local.RefreshRecord, t *local.Task) rgmanager.Event {
 	ctx, cancel := context.WithTimeoutCause(ctx, refreshTime, fmt.Errorf("libvirt or the disk did not respond within %v", refreshTime))
 	defer cancel()
-	result, err := wait.Call(ctx, func(ctx context.Context) (r local.Refreshed, err error) {
+	result, err := wait.Call(cluster.WithOrders(ctx, cluster.Orders{Thorough: a.Thorough}), func(ctx context.Context) (r local.Refreshed, err error) {
 		var change *vmrecord.Change
 		if change, r.Next, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
 			r.Change, err = x.proposal(*change, t.Recipients)

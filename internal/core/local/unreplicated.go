@@ -66,6 +66,7 @@ func (c *Core) passOn(out replica.Output) {
 // answerSync serves clusvcadm --sync: it rereads a VM's state from libvirt, multicasts any change, and then
 // answers. The answer is sent like an event, so that it cannot overtake the change.
 func (c *Core) answerSync(q syncQuestion) {
+	c.touch(q.Service).thorough = true
 	c.afterRefresh([]string{q.Service}, func(failed map[string]error) {
 		a := syncAnswer{ID: q.ID}
 		if _, ok := c.recordRole(q.Service); !ok {

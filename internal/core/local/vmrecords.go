@@ -14,6 +14,8 @@ type RefreshRecord struct {
 	On      cluster.NodeID
 	Service string
 	Role    cluster.RecordRole
+	// Thorough is cluster.Orders.Thorough.
+	Thorough bool
 }
 
 // Node returns the node that runs the task.
@@ -69,6 +71,7 @@ type watchedVM struct {
 	dirty    bool               // libvirt may differ from the record
 	role     cluster.RecordRole // this node's role at the last refresh
 	repeat   bool               // the last refresh could not compare libvirt with the record
+	thorough bool               // the next refresh serves a sync
 	revision uint64             // cluster.VM.Revision at the last status check
 	task     *Task              // the refresh in progress
 	proposed bool               // the change that a refresh found was sent and is not delivered yet
@@ -206,7 +209,8 @@ func (c *Core) awaited(name string) bool {
 func (c *Core) beginRefresh(name string) {
 	vm := c.records.watched[name]
 	vm.role, _ = c.recordRole(name)
-	vm.dirty, vm.task = false, c.recordTask(RefreshRecord{On: c.local, Service: name, Role: vm.role})
+	vm.task = c.recordTask(RefreshRecord{On: c.local, Service: name, Role: vm.role, Thorough: vm.thorough})
+	vm.dirty, vm.thorough = false, false
 	for _, w := range c.records.waiters {
 		if t, waits := w.pending[name]; waits && t == nil {
 			w.pending[name] = vm.task

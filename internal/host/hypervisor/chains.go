@@ -1,95 +1,121 @@
 package hypervisor
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"sync"
 	"time"
 
-	"libvirt.org/go/libvirt"
-
-	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/startguard"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/wait"
 )
 
-// chainTime limits followChains. Storage that hangs must not delay a record.
-const chainTime = time.Second
+const (
+	// chainTime is how long a record waits for followChains. Storage that hangs must not delay it.
+	chainTime = time.Second
+	// thoroughTime replaces chainTime with cluster.Orders.Thorough.
+	thoroughTime = 5 * time.Second
+	// searchTime is readiness.ChainCheck.Search.
+	searchTime = 3 * time.Second
+	// lookInterval is the time between two rounds of watchImages.
+	lookInterval = 2 * time.Second
+)
 
-func (h *Host) chainCheck(domain *domxml.Domain, recorded vmrecord.Chains) readiness.ChainCheck {
-	return readiness.ChainCheck{Domain: domain, Recorded: recorded, Managed: startguard.Guard{StateDir: h.stateDir}.Managed}
+func (h *Host) chainCheck(domain *domxml.Domain, recorded vmrecord.Chains, access func(func()) error) readiness.ChainCheck {
+	managed := sync.OnceValue(startguard.Guard{StateDir: h.stateDir}.Managed)
+	return readiness.ChainCheck{Domain: domain, Recorded: recorded, Managed: managed, Access: access, Search: searchTime}
 }
 
-// watchCommits notes each commit that ends early. It has written to a backing file, but leaves the chain as it was.
-func (h *Host) watchCommits(c *link) {
-	id, err := c.DomainEventBlockJob2Register(nil, func(_ *libvirt.Connect, d *libvirt.Domain, e *libvirt.DomainEventBlockJob) {
-		early := e.Status == libvirt.DOMAIN_BLOCK_JOB_CANCELED || e.Status == libvirt.DOMAIN_BLOCK_JOB_FAILED
-		if name, err := d.GetName(); err == nil && early && blockJobs[e.Type] == "commit" {
-			h.uncommitted.Store(name, time.Now())
-		}
-	})
-	if err == nil { // drivers other than QEMU's have no such event
-		c.events = append(c.events, id)
-	}
-}
-
-// followChains sets the Chains of a VM that runs here. A fingerprint is taken again only when the guest itself may have
-// changed the file, as with a commit, and only from the file that it has open.
+// followChains sets the Chains of a VM that runs here. A look that takes too long continues, and serves the next call.
 func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, local *vmrecord.Local, base vmrecord.Record) {
-	ctx, cancel := withLimit(ctx, chainTime)
-	defer cancel()
-	pid, known, running := h.run(c, live.Name).QEMU, base.Chains, local.Record
-	abortedAt, aborted := h.uncommitted.Load(live.Name)
-	now, err := onStorage(ctx, h, "chains of "+live.Name, func() (vmrecord.Chains, error) {
-		now := vmrecord.Chains{Backing: map[string]string{}, Overlays: map[string]int64{}}
-		for _, d := range live.Disks {
-			if !d.Durable() {
-				continue
-			}
-			overlay, written := h.chainCheck(live, known).NewestOverlay(d)
-			if noted, seen := known.Overlays[d.Image()]; seen && (overlay == "" || noted > written) {
-				written = noted
-			}
-			now.Overlays[d.Image()] = written
-			for _, b := range d.Chain()[1:] {
-				path, files := b.Image(), qemuproc.OpenFiles(pid)
-				recorded := known.Backing[path]
-				switch verdict := files.Compare(path); {
-				case files.Writes(diskuse.Resolve(path)):
-					recorded = ""
-				case verdict == qemuproc.Other, verdict == qemuproc.NoPath:
-				case recorded == "", pid != known.QEMU, aborted, running.MayHaveWritten(path, base):
-					recorded = readiness.Fingerprint(path)
-				}
-				if recorded != "" {
-					now.Backing[path], now.QEMU = recorded, pid
-				}
-			}
-		}
-		return now, nil
-	})
-	if err != nil {
-		now, local.Unexamined = known, true
-	} else if aborted && maps.Equal(now.Backing, known.Backing) {
-		h.uncommitted.CompareAndDelete(live.Name, abortedAt)
+	limit := chainTime
+	if cluster.OrdersOf(ctx).Thorough {
+		limit = thoroughTime
 	}
-	local.Chains = now
+	ctx, cancel := withLimit(ctx, limit)
+	defer cancel()
+	guest := guestImages{at: c, qemu: h.run(c, live.Name).QEMU, live: live, disks: slices.Clone(local.Disks), used: base.UsedImages()}
+	recorded := &look{guestImages: guestImages{disks: base.Disks}, chains: base.Chains}
+	latest := func() *look {
+		if l, ok := h.looks.Load(live.Name); ok && l.(*look).qemu == guest.qemu {
+			return l.(*look)
+		}
+		return recorded
+	}
+	_, err := onStorage(ctx, h, "chains of "+live.Name, func() (none struct{}, _ error) {
+		if last := latest(); !last.describes(guest.disks) || last.outdated(readiness.StatFile) {
+			h.lookAt(guest, last)
+		}
+		return none, nil
+	})
+	last := latest()
+	if local.Chains, local.Unexamined = last.chains, err != nil; local.Unexamined { // an old fingerprint would refuse the guest's own commit
+		files := qemuproc.OpenFiles(guest.qemu)
+		local.Chains.Backing = maps.Clone(last.chains.Backing)
+		maps.DeleteFunc(local.Chains.Backing, func(path, _ string) bool {
+			return vmrecord.Merged(path, last.disks, guest.disks) || inCommit(path, guest.disks, files.Writes)
+		})
+	}
+}
+
+// watchImages reports each running VM whose Chains have changed. libvirt does not know what other programs do beside a disk.
+func (h *Host) watchImages(ctx context.Context, emit func(cluster.VMEvent)) {
+	for wait.Sleep(ctx, wait.Aligned(lookInterval)) == nil {
+		var states sync.Map // the VMs share their directories and templates
+		stat := func(path string) readiness.FileState {
+			state, known := states.Load(path)
+			if !known {
+				state, _ = states.LoadOrStore(path, readiness.StatFile(path))
+			}
+			return state.(readiness.FileState)
+		}
+		for name := range h.looks.Range {
+			vm := cluster.VM{Name: name.(string)}
+			// The look continues after a timeout.
+			_, _ = onStorage(ctx, h, "chains of "+vm.Name, func() (none struct{}, _ error) {
+				if h.lookAgain(vm.Name, stat) {
+					emit(cluster.VMEvent{VM: vm, FilesOnly: true})
+				}
+				return none, nil
+			})
+		}
+	}
+}
+
+// lookAgain repeats an outdated look, and reports whether its result has changed.
+func (h *Host) lookAgain(name string, stat func(path string) readiness.FileState) bool {
+	stored, _ := h.looks.Load(name)
+	last := stored.(*look)
+	if _, err := os.Stat(fmt.Sprint("/proc/", last.qemu)); err != nil || !h.manages(name) {
+		h.looks.Delete(name)
+		return false
+	}
+	return last.outdated(stat) && !reflect.DeepEqual(h.lookAt(last.guestImages, last).chains, last.chains)
 }
 
 // CheckChains returns an error if the image files of a domain that is about to start do not fit together.
 func (h *Host) CheckChains(ctx context.Context, domain domxml.Domain, recorded vmrecord.Chains) error {
-	refusal, err := onStorage(ctx, h, "images of "+domain.Name, func() (refusal, _ error) {
-		for _, d := range domain.Disks {
-			refusal = cmp.Or(refusal, h.chainCheck(&domain, recorded).Disk(d))
-		}
-		return refusal, nil
+	check := h.chainCheck(&domain, recorded, func(access func()) error {
+		_, err := onStorage(ctx, h, "images of "+domain.Name, func() (none struct{}, _ error) { access(); return none, nil })
+		return err
 	})
-	if refusal != nil {
-		return fmt.Errorf("%w; %s", refusal, vmrecord.Remedy("vm:"+domain.Name, refusal))
+	for _, d := range domain.Disks {
+		switch err := check.Disk(d); {
+		case errors.As(err, new(vmrecord.NewerOverlay)), errors.As(err, new(vmrecord.OtherBacking)):
+			return fmt.Errorf("%w; %s", err, vmrecord.Remedy("vm:"+domain.Name, err))
+		case err != nil:
+			return err
+		}
 	}
-	return err
+	return nil
 }

@@ -77,7 +77,7 @@ type Host struct {
 	shutdowns   shutdowns
 	refused     sync.Map // by VM name: the time at which disabling autostart last failed
 	validated   sync.Map // by VM name: the keys of the checkpoints that DropBrokenCheckpoints has found intact
-	uncommitted sync.Map // by VM name: the time at which a commit was aborted, until the record has its writes
+	looks       sync.Map // by VM name: the latest *look at the images of a guest that runs here
 	broken      sync.Map // by VM name: the []vmrecord.Snapshot that DropBrokenCheckpoints last dropped
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil

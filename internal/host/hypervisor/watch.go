@@ -35,6 +35,7 @@ func (h *Host) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 			h.note("", "cannot watch libvirt's files, so changes to VMs are detected only at status checks: "+err.Error())
 		}
 	})
+	wg.Go(func() { h.watchImages(ctx, emit) })
 	watched := map[*conn]bool{}
 	for ctx.Err() == nil {
 		for _, c := range h.all() {
@@ -100,7 +101,6 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 		}
 		c.events = append(c.events, id)
 		h.watchDiskErrors(c)
-		h.watchCommits(c)
 		return none, nil
 	})
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,15 +18,20 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// ChainCheck compares the image files of a VM with its record. Its methods block while the storage hangs. A file that
-// cannot be read proves nothing.
+// ChainCheck compares the image files of a VM with its record. A file that cannot be read proves nothing.
 type ChainCheck struct {
 	Domain   *domxml.Domain
 	Recorded vmrecord.Chains
 	Managed  func() []diskuse.VM
+	// Access runs the accesses to one file or directory, and returns an error if they hang. Slow storage is no hung storage,
+	// however many files there are.
+	Access func(func()) error
+	// Search limits the search for the overlays of one disk.
+	Search time.Duration
 }
 
-// Disk returns a vmrecord.OtherBacking or a vmrecord.NewerOverlay if a start on a disk would lose writes.
+// Disk returns a vmrecord.OtherBacking or a vmrecord.NewerOverlay if a start on a disk would lose writes. Any other
+// error is that of Access.
 func (c ChainCheck) Disk(d domxml.Disk) error {
 	if c.Recorded.Accepted || !d.Durable() {
 		return nil
@@ -35,86 +39,43 @@ func (c ChainCheck) Disk(d domxml.Disk) error {
 	if err := c.backing(d); err != nil {
 		return err
 	}
-	if overlay, written := c.NewestOverlay(d); overlay != "" && written > c.Recorded.Overlays[d.Image()] {
-		return vmrecord.NewerOverlay{Image: d.Image(), Overlay: overlay}
-	}
-	return nil
+	return c.newerOverlay(d)
 }
 
-// NewestOverlay returns the qcow2 file beside a disk that has it as its backing file, holds data, and was written last
-// and after the disk. The time is in Unix nanoseconds on the storage's clock. Without an overlay, it is at most that of the disk.
-//
-// The disk of a guest never counts, because a guest can write any header to a raw image. Of the other files, only those
-// count that are named like an overlay, because this node cannot know the unmanaged guests of other hosts.
-func (c ChainCheck) NewestOverlay(d domxml.Disk) (overlay string, written int64) {
-	image := fileOf(d)
-	if image == "" {
-		return "", 0
-	}
-	dir, name := filepath.Split(image)
-	stem, _, _ := strings.Cut(name, ".")
-	entries, _ := os.ReadDir(dir)
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
-		named := strings.HasPrefix(e.Name(), stem) || filepath.Ext(e.Name()) == ".qcow2"
-		return !named || e.Name() == name || !e.Type().IsRegular()
-	})
-	if len(entries) == 0 {
-		return "", 0
-	}
-	managed, real := c.Managed(), diskuse.Resolve(filepath.Clean(dir))
-	disks, written := c.disksOf(managed), statFile(image).modified
-	for _, e := range entries {
-		path := filepath.Join(real, e.Name())
-		if disks[path] {
-			continue
-		}
-		found := statFile(path)
-		if found.modified <= written {
-			continue
-		}
-		header, _ := ReadQcow2(path)
-		continues := filepath.Base(header.Backing) == name && diskuse.Resolve(backingPath(path, header.Backing)) == diskuse.Resolve(image)
-		if continues && found.size > header.EmptySize && !c.disksOf(diskuse.Defined("", managed))[path] {
-			overlay, written = dir+e.Name(), found.modified
-		}
-	}
-	return overlay, written
-}
-
-// disksOf returns the paths of the domain's own disks, and of the images of other VMs.
-func (c ChainCheck) disksOf(vms []diskuse.VM) map[string]bool {
-	paths := map[string]bool{}
-	for _, vm := range append(slices.DeleteFunc(slices.Clone(vms), func(vm diskuse.VM) bool { return vm.Name == c.Domain.Name }), diskuse.Of(*c.Domain, diskuse.Resolve)) {
-		for _, image := range vm.Images {
-			paths[image.Names[len(image.Names)-1]] = true
-		}
-	}
-	return paths
-}
-
-// backing returns an error if a backing file of a disk has changed below its overlay. An overlay that was
-// created or emptied after that change fits the file, as after an offline commit.
+// backing returns an error if a backing file of a disk has changed below its overlay.
 func (c ChainCheck) backing(d domxml.Disk) error {
 	for above, depth := d, 0; depth < maxChain && len(c.Recorded.Backing) > 0; depth++ {
-		path := fileOf(above)
 		if cmp.Or(above.Driver.Type, above.Format.Type) != "qcow2" { // a guest can write the header of a raw image
 			return nil
 		}
-		header, _ := ReadQcow2(cmp.Or(path, above.Path()))
-		below := domxml.Disk{Source: domxml.Source{File: backingPath(path, header.Backing)}}
-		below.Format.Type = header.BackingFormat
-		if above.Backing != nil {
-			below = *above.Backing
+		var below domxml.Disk
+		var fits bool
+		if err := c.Access(func() { below, fits = c.below(above) }); err != nil {
+			return err
 		}
-		if recorded := c.Recorded.Backing[below.Image()]; recorded != "" && recorded != cmp.Or(Fingerprint(below.Image()), recorded) {
-			overlay := statFile(path)
-			if fresh := overlay.size <= header.EmptySize && overlay.modified >= statFile(below.Image()).changed; !fresh {
-				return vmrecord.OtherBacking{Image: d.Image(), Backing: below.Image()}
-			}
+		if !fits {
+			return vmrecord.OtherBacking{Image: d.Image(), Backing: below.Image()}
 		}
 		above = below
 	}
 	return nil
+}
+
+// below returns the backing file of a qcow2 image, and whether that is the recorded one. An overlay that was created or
+// emptied after a change fits the file, as after an offline commit.
+func (c ChainCheck) below(above domxml.Disk) (below domxml.Disk, fits bool) {
+	path := fileOf(above)
+	header, _ := ReadQcow2(cmp.Or(path, above.Path()))
+	below.Source.File, below.Format.Type = backingPath(path, header.Backing), header.BackingFormat
+	if above.Backing != nil {
+		below = *above.Backing
+	}
+	recorded := c.Recorded.Backing[below.Image()]
+	if recorded == "" || recorded == cmp.Or(Fingerprint(below.Image()), recorded) {
+		return below, true
+	}
+	overlay := StatFile(path)
+	return below, overlay.size <= header.EmptySize && overlay.Modified >= StatFile(below.Image()).changed
 }
 
 // fileOf returns the path of a disk's image file, or "".
@@ -123,26 +84,36 @@ func fileOf(d domxml.Disk) string {
 	if d.Source.Pool != "" {
 		path = diskuse.Resolve(path)
 	}
-	if !filepath.IsAbs(path) || strings.HasPrefix(path, "/dev/") {
+	if !IsImageFile(path) {
 		return ""
 	}
 	return path
 }
 
-// fileState has times in Unix nanoseconds.
-type fileState struct{ size, modified, changed int64 }
+// IsImageFile reports whether the name of an image is that of a file.
+func IsImageFile(image string) bool {
+	return filepath.IsAbs(image) && !strings.HasPrefix(image, "/dev/")
+}
 
-// statFile bypasses the attribute cache of a network file system, unless that would first write a guest's dirty pages.
-// The result is zero after an error.
-func statFile(path string) fileState {
+// FileState changes when a file or directory does. Its times are in Unix nanoseconds on the storage's clock.
+type FileState struct {
+	Modified      int64
+	size, changed int64
+	// Identity is the inode number, and the birth time if the file system has one.
+	Identity string
+}
+
+// StatFile bypasses the attribute cache of a network file system, unless that would first write a guest's dirty pages.
+// The times are zero after an error.
+func StatFile(path string) FileState {
 	flags := unix.AT_STATX_FORCE_SYNC
 	if storage.CachedByGuest(path) {
 		flags = unix.AT_STATX_DONT_SYNC
 	}
 	var st unix.Statx_t
-	_ = unix.Statx(unix.AT_FDCWD, path, flags, unix.STATX_SIZE|unix.STATX_MTIME|unix.STATX_CTIME, &st)
+	_ = unix.Statx(unix.AT_FDCWD, path, flags, unix.STATX_SIZE|unix.STATX_MTIME|unix.STATX_CTIME|unix.STATX_INO|unix.STATX_BTIME, &st)
 	nanoseconds := func(t unix.StatxTimestamp) int64 { return time.Unix(t.Sec, int64(t.Nsec)).UnixNano() }
-	return fileState{int64(st.Size), nanoseconds(st.Mtime), nanoseconds(st.Ctime)}
+	return FileState{nanoseconds(st.Mtime), int64(st.Size), nanoseconds(st.Ctime), cmp.Or(storage.FileIdentity(st), fmt.Sprint(st.Ino))}
 }
 
 // The samples of a fingerprint. The head has the partition table and the first superblock of a raw image.
@@ -155,7 +126,7 @@ const (
 // Fingerprint returns the size of a file and a hash of its head and of evenly spaced samples. It returns "" for another
 // kind of image, and after an error. VM records store it, so its method must not change.
 func Fingerprint(path string) string {
-	if fileOf(domxml.Disk{Source: domxml.Source{File: path}}) == "" {
+	if !IsImageFile(path) {
 		return ""
 	}
 	f, err := os.Open(path)

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/model/domxml"
@@ -19,10 +20,13 @@ over() { sleep 0.02; qemu-img create -q -f qcow2 -F ${3:-qcow2} -b $2 $1; }
 template() { qemu-img create -q -f raw $1 8M; write $1 $2 raw; }
 `
 
+func direct(access func()) error { access(); return nil }
+
 // The VM web has the disk web.qcow2 on the template cloud.img, and the raw disk web-data.img. Another VM has web2.qcow2.
 func TestChainCheck(t *testing.T) {
 	prereq.Programs(t, "qemu-img", "qemu-io")
 	const snapshot, forged = "over web.snap web.qcow2; write web.snap; ", "over forged web.qcow2; write forged; mv forged "
+	const trial = "over web.test web.qcow2; write web.test; "
 	const overlay, backing = "lacks the later writes in its snapshot", "cloud.img of disk"
 	for name, tt := range map[string]struct {
 		running, stopped string // the scripts before and after the last look of the holder
@@ -38,6 +42,9 @@ func TestChainCheck(t *testing.T) {
 		"empty overlay":            {stopped: "over web.snap web.qcow2"},
 		"merged while running":     {running: snapshot},
 		"merged, and restored":     {running: snapshot + "write web.qcow2", stopped: "touch -d yesterday web.qcow2"},
+		"test overlay in use":      {running: trial, stopped: "write web.test"},
+		"test overlay replaced":    {running: trial, stopped: "over new web.qcow2; write new; mv new web.test", want: overlay},
+		"beside a test overlay":    {running: trial, stopped: snapshot + "write web.test", want: "web.snap"},
 		"merged offline":           {stopped: snapshot + "qemu-img commit -q web.snap"},
 		"merged offline, and kept": {stopped: snapshot + "sleep 0.02; qemu-img commit -q -d web.snap"},
 		"backup":                   {stopped: "cp web.qcow2 web.full.qcow2; over web.inc.qcow2 web.full.qcow2; write web.inc.qcow2"},
@@ -75,11 +82,16 @@ func TestChainCheck(t *testing.T) {
 				t.Fatal(err)
 			}
 			sh("template cloud.img 1; template web-data.img 1; over web.qcow2 cloud.img raw; write web.qcow2 7; " + tt.running)
-			c := ChainCheck{Domain: &domain, Managed: func() []diskuse.VM {
+			c := ChainCheck{Domain: &domain, Access: direct, Search: time.Minute, Managed: func() []diskuse.VM {
 				return []diskuse.VM{{Name: "web2", Images: []diskuse.Image{{Names: []string{dir + "/web2.qcow2"}}}}}
 			}}
-			_, written := c.NewestOverlay(domain.Disks[0])
-			c.Recorded = vmrecord.Chains{Backing: map[string]string{dir + "/cloud.img": Fingerprint(dir + "/cloud.img")}, Overlays: map[string]int64{dir + "/web.qcow2": written}}
+			c.Recorded = vmrecord.Chains{Backing: map[string]string{dir + "/cloud.img": Fingerprint(dir + "/cloud.img")}, Overlays: map[string]int64{}, Foreign: map[string]string{}}
+			seen, _ := c.Overlays(domain.Disks[0])
+			for _, o := range seen {
+				if c.Recorded.Overlays[dir+"/web.qcow2"] = o.Modified; strings.HasSuffix(o.Path, ".test") {
+					c.Recorded.Foreign[o.Path] = o.Identity
+				}
+			}
 			sh(tt.stopped)
 			got := cmp.Or(c.Disk(domain.Disks[0]), c.Disk(domain.Disks[1]))
 			if (got == nil) != (tt.want == "") || got != nil && !strings.Contains(got.Error(), tt.want) {
@@ -90,5 +102,21 @@ func TestChainCheck(t *testing.T) {
 				t.Errorf("the check returns %v after the administrator has accepted the disks", got)
 			}
 		})
+	}
+}
+
+func TestCrowdedDirectory(t *testing.T) {
+	prereq.Programs(t, "qemu-img", "qemu-io")
+	dir := t.TempDir()
+	cmd := exec.Command("sh", "-c", chainTools+`template web.img 1; seq -f 'a%g.qcow2' 2000 | xargs touch; seq -f 'web%g.qcow2' 2000 | xargs touch
+over web.top web.img raw; write web.top`)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	disk, accesses := domxml.Disk{Source: domxml.Source{File: dir + "/web.img"}}, 0
+	c := ChainCheck{Domain: &domxml.Domain{}, Managed: func() []diskuse.VM { return nil }, Access: func(access func()) error { accesses++; return direct(access) }}
+	if err, want := c.Disk(disk), (vmrecord.NewerOverlay{Image: dir + "/web.img", Overlay: dir + "/web.top"}); err != want || accesses != 1+alwaysSearched {
+		t.Errorf("a search without time returns %v after %d accesses; want %v", err, accesses, want)
 	}
 }

@@ -21,6 +21,7 @@ const (
 	workers        = 4                      // concurrent checks; below libvirtd's max_workers, so that it can still start VMs
 	vmTimeout      = 20 * time.Second       // time after which the check of a VM is abandoned
 	accessLimit    = 5 * time.Second        // time after which storage counts as hung
+	searchTime     = 250 * time.Millisecond // ChainCheck.Search; a start searches for longer
 	storageTimeout = 100 * time.Millisecond // how long a check waits for storage before another check may run in its place
 )
 

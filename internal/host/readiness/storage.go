@@ -47,19 +47,20 @@ func (c *vmCheck) chain(ctx context.Context, d domxml.Disk, l storage.Location) 
 	if c.Chains == nil || c.targetsOnly || !l.Readable {
 		return
 	}
-	check := ChainCheck{c.domain, c.Chains(c.svc), c.Managed}
-	var refusal error
-	c.onStorage(ctx, func() {
-		refusal, _ = storage.Read(ctx, c.survey, l, func() (error, error) { return check.Disk(d), nil }) // the probe reports a hang
-	})
+	refusal := ChainCheck{Domain: c.domain, Recorded: c.Chains(c.svc), Managed: c.Managed, Search: searchTime, Access: func(access func()) (err error) {
+		c.onStorage(ctx, func() {
+			_, err = storage.Read(ctx, c.survey, l, func() (none struct{}, _ error) { access(); return none, nil })
+		})
+		return err
+	}}.Disk(d)
 	severity := cluster.Blocker
 	if errors.As(refusal, new(vmrecord.NewerOverlay)) {
 		severity = cluster.StartBlocker
+	} else if !errors.As(refusal, new(vmrecord.OtherBacking)) {
+		return // the probe reports a hang
 	}
-	if refusal != nil {
-		remedy := "qemu-img info -U --backing-chain " + quote(d.Image()) + " # " + vmrecord.Remedy(quote(c.svc.FullName()), refusal)
-		c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: d.Image()}, severity, remedy, causeOtherCopy, refusal)
-	}
+	remedy := "qemu-img info -U --backing-chain " + quote(d.Image()) + " # " + vmrecord.Remedy(quote(c.svc.FullName()), refusal)
+	c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: d.Image()}, severity, remedy, causeOtherCopy, refusal)
 }
 
 // role describes how the VM uses an image.

@@ -24,6 +24,8 @@ type Orders struct {
 	WithoutUplink bool
 	// Resumes starts a VM from its managed save image.
 	Resumes bool
+	// Thorough makes the record of a VM wait for slow storage.
+	Thorough bool
 }
 
 type ordersKey struct{}

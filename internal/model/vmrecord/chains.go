@@ -15,13 +15,16 @@ type Chains struct {
 	// Overlays has, by image, the time up to which no overlay continues it, on the storage's clock. A merged overlay is
 	// usually newer than its base.
 	Overlays map[string]int64 `json:",omitempty"`
+	// Foreign has, by path, the identity of each overlay that another program has written while the guest ran on its base.
+	// Releases before 0.13 do not write it.
+	Foreign map[string]string `json:",omitempty"`
 	// Accepted is set from an administrator's Forget until the next run.
 	Accepted bool `json:",omitempty"`
 }
 
 // IsZero makes empty maps encode like the missing ones of a decoded record, with which a new one is compared.
 func (c Chains) IsZero() bool {
-	return len(c.Backing) == 0 && len(c.Overlays) == 0 && c.QEMU == 0 && !c.Accepted
+	return len(c.Backing) == 0 && len(c.Overlays) == 0 && len(c.Foreign) == 0 && c.QEMU == 0 && !c.Accepted
 }
 
 // NewerOverlay is the error for an image that a snapshot has continued without the cluster's knowledge.
@@ -38,18 +41,27 @@ func (e OtherBacking) Error() string {
 	return fmt.Sprintf("the backing file %s of disk %s is not the one that the VM last ran on", e.Backing, e.Image)
 }
 
-// MayHaveWritten reports whether a guest can have changed one of its backing files since the record `before`, and without
-// being seen. A commit changes the overlay of that file, and the deletion of a checkpoint changes a former image.
-func (r Record) MayHaveWritten(backing string, before Record) bool {
-	ownImage := slices.Contains(before.File.Former, backing)
-	return r.overlayOf(backing) != before.overlayOf(backing) || ownImage && !slices.Equal(r.Checkpoints, before.Checkpoints)
+// Merged reports whether a backing file has other neighbours than in the disks `before`. A commit writes to the file below the
+// merged ones, and to the header of the file above them.
+func Merged(backing string, before, now []Disk) bool {
+	return neighbours(backing, before) != neighbours(backing, now)
 }
 
-func (r Record) overlayOf(backing string) string {
-	for _, d := range r.Disks {
+func neighbours(backing string, disks []Disk) (found [2]string) {
+	for _, d := range disks {
 		if i := slices.Index(d.Backing, backing); i >= 0 {
-			return append([]string{d.Source}, d.Backing...)[i]
+			chain := slices.Concat([]string{d.Source}, d.Backing, []string{""})
+			return [2]string{chain[i], chain[i+2]}
 		}
 	}
-	return ""
+	return found
+}
+
+// UsedImages returns the images that the VM has or has had as its disks.
+func (r Record) UsedImages() []string {
+	images := slices.Clone(r.File.Former)
+	for _, d := range r.Disks {
+		images = append(images, d.Source)
+	}
+	return images
 }

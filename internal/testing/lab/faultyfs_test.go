@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
@@ -27,13 +28,20 @@ const (
 	storageStuck   storageMode = "unkillable" // nothing ends a request
 	witnessSlow    storageMode = "slow"       // each write to the witness takes slowWrite
 
+	// These modes spare the witness.
+	storageSlow        storageMode = "busy"            // each request takes slowRequest
+	storageFullAtFlush storageMode = "ENOSPC at flush" // as on NFS, a direct write fails at once, and a cached one at its flush
+
 	// These modes affect only cmand's probes.
 	probesFail             = probesOnly + storageFailing
 	probesHang             = probesOnly + storageHung
 	probesOnly storageMode = "probes: "
 )
 
-const slowWrite = 10 * time.Second
+const (
+	slowWrite   = 10 * time.Second
+	slowRequest = 150 * time.Millisecond
+)
 
 // shareMark, in the environment, makes the test program the FUSE server of the named share.
 // The server is a process of its host, so a power cut ends it and releases all waiters.
@@ -52,6 +60,7 @@ type faultyFS struct {
 	fuse.RawFileSystem
 	host, modeFile string
 	writes         *os.File
+	unflushable    sync.Map // the nodes that have had a cached write in storageFullAtFlush
 }
 
 func serveShare(name, host, point, serverName string) error {
@@ -70,7 +79,7 @@ func serveShare(name, host, point, serverName string) error {
 		DirectMountStrict: true, AllowOther: true, DisableXAttrs: true, DisableReadDirPlus: true, DisableSplice: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}}
 	_, err = os.Stat(filepath.Join(dir, "locks"))
 	options.EnableLocks = err == nil
-	server, err := fuse.NewServer(&faultyFS{fs.NewNodeFS(root, &options), host, filepath.Join(dir, host), writes}, point, &options.MountOptions)
+	server, err := fuse.NewServer(&faultyFS{RawFileSystem: fs.NewNodeFS(root, &options), host: host, modeFile: filepath.Join(dir, host), writes: writes}, point, &options.MountOptions)
 	if err != nil {
 		return err
 	}
@@ -100,6 +109,9 @@ func (f *faultyFS) pass(in *fuse.InHeader, only storageMode, request func() fuse
 			return fuse.Status(unix.ENOSPC)
 		case mode == only && mode == storageAbsent:
 			return fuse.ENOENT
+		case mode == storageSlow && !isQdiskd(in.Pid):
+			time.Sleep(slowRequest)
+			return request()
 		case mode == storageHung && killed(in.Pid):
 			return fuse.EINTR
 		case mode != storageHung && mode != storageStuck:
@@ -175,13 +187,22 @@ func (f *faultyFS) Read(c cancelled, in *fuse.ReadIn, buf []byte) (result fuse.R
 }
 
 func (f *faultyFS) Fsync(c cancelled, in *fuse.FsyncIn) fuse.Status {
+	if _, failed := f.unflushable.LoadAndDelete(in.NodeId); failed {
+		return fuse.Status(unix.ENOSPC)
+	}
 	return f.pass(&in.InHeader, "", func() fuse.Status { return f.RawFileSystem.Fsync(c, in) })
 }
 
 // Write also logs each sector that arrives from a writer guest.
 func (f *faultyFS) Write(c cancelled, in *fuse.WriteIn, data []byte) (n uint32, status fuse.Status) {
-	if mode, _ := os.ReadFile(f.modeFile); storageMode(mode) == witnessSlow && isQdiskd(in.Pid) {
+	switch mode, _ := os.ReadFile(f.modeFile); {
+	case storageMode(mode) == witnessSlow && isQdiskd(in.Pid):
 		time.Sleep(slowWrite)
+	case storageMode(mode) == storageFullAtFlush && !isQdiskd(in.Pid):
+		if in.Flags&unix.O_DIRECT != 0 {
+			return 0, fuse.Status(unix.ENOSPC)
+		}
+		f.unflushable.Store(in.NodeId, true)
 	}
 	status = f.pass(&in.InHeader, storageFull, func() fuse.Status {
 		n, status = f.RawFileSystem.Write(c, in, data)

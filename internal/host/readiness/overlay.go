@@ -1,0 +1,122 @@
+package readiness
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// alwaysSearched is the number of files that the search for overlays examines regardless of its time limit.
+const alwaysSearched = 16
+
+// Overlay is a qcow2 file beside a disk that has the disk as its backing file.
+type Overlay struct {
+	Path string
+	FileState
+	Empty bool // it holds no data
+}
+
+// newerOverlay returns an error if an overlay may have later writes of the guest than its disk.
+func (c ChainCheck) newerOverlay(d domxml.Disk) error {
+	found, err := c.search(d, func(image string) int64 { return max(StatFile(image).Modified, c.Recorded.Overlays[d.Image()]) })
+	var newest Overlay
+	for _, o := range found {
+		if !o.Empty && c.Recorded.Foreign[o.Path] != o.Identity && o.Modified > newest.Modified {
+			newest = o
+		}
+	}
+	if newest.Path != "" {
+		return vmrecord.NewerOverlay{Image: d.Image(), Overlay: newest.Path}
+	}
+	return err
+}
+
+// Overlays returns the overlays of a disk, whatever their age.
+func (c ChainCheck) Overlays(d domxml.Disk) ([]Overlay, error) {
+	return c.search(d, func(string) int64 { return 0 })
+}
+
+// DirectoryOf returns the directory in which the overlays of a disk are sought, or "".
+func DirectoryOf(d domxml.Disk) string {
+	dir, _ := filepath.Split(fileOf(d))
+	return dir
+}
+
+// search returns the overlays of a disk that were written after some time. The disk of a guest is none, because a guest can
+// write any header to a raw image.
+func (c ChainCheck) search(d domxml.Disk, since func(image string) int64) (found []Overlay, _ error) {
+	var image, real string
+	var names []string
+	var disks map[string]bool
+	var after int64
+	if err := c.Access(func() {
+		image = fileOf(d)
+		if names = namedLikeOverlays(image); len(names) > 0 {
+			real, disks, after = diskuse.Resolve(filepath.Dir(image)), c.disksOf(c.Managed()), since(image)
+		}
+	}); err != nil {
+		return nil, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return disks[filepath.Join(real, name)] })
+	for i, began := 0, time.Now(); i < len(names) && (i < alwaysSearched || time.Since(began) < c.Search); i++ {
+		path, o, continues := filepath.Join(real, names[i]), Overlay{Path: filepath.Join(filepath.Dir(image), names[i])}, false
+		if err := c.Access(func() {
+			if o.FileState = StatFile(path); o.Modified > after {
+				header, _ := ReadQcow2(path)
+				o.Empty = o.size <= header.EmptySize
+				continues = isFile(backingPath(path, header.Backing), image) && !c.disksOf(diskuse.Defined("", c.Managed()))[path]
+			}
+		}); err != nil {
+			return found, err
+		}
+		if continues {
+			found = append(found, o)
+		}
+	}
+	return found, nil
+}
+
+func isFile(path, image string) bool {
+	return filepath.Base(path) == filepath.Base(image) && diskuse.Resolve(path) == diskuse.Resolve(image)
+}
+
+// namedLikeOverlays lists the files beside an image that may be its overlays, those with libvirt's names first. Other files do
+// not count, because this node cannot know the unmanaged guests of other hosts.
+func namedLikeOverlays(image string) []string {
+	if image == "" {
+		return nil
+	}
+	dir, own := filepath.Split(image)
+	stem, _, _ := strings.Cut(own, ".")
+	entries, _ := os.ReadDir(dir)
+	var likely, similar, others []string
+	for _, e := range entries {
+		switch name := e.Name(); {
+		case name == own, !e.Type().IsRegular():
+		case strings.HasPrefix(name, stem+"."):
+			likely = append(likely, name)
+		case strings.HasPrefix(name, stem):
+			similar = append(similar, name)
+		case filepath.Ext(name) == ".qcow2":
+			others = append(others, name)
+		}
+	}
+	return slices.Concat(likely, similar, others)
+}
+
+// disksOf returns the paths of the domain's own disks, and of the images of other VMs.
+func (c ChainCheck) disksOf(vms []diskuse.VM) map[string]bool {
+	paths := map[string]bool{}
+	for _, vm := range append(slices.DeleteFunc(slices.Clone(vms), func(vm diskuse.VM) bool { return vm.Name == c.Domain.Name }), diskuse.Of(*c.Domain, diskuse.Resolve)) {
+		for _, image := range vm.Images {
+			paths[image.Names[len(image.Names)-1]] = true
+		}
+	}
+	return paths
+}
