@@ -226,11 +226,11 @@ type Options struct {
 	StartGuard *startguard.Guard
 	// LibvirtStatus is the directory in which libvirt describes its running domains. It may be empty.
 	LibvirtStatus string
-	// KeptLocks is hypervisor.Host.KeptLocks, Multipaths is storage.Multipaths, Links is netlink.Read, and Mounts is HostMounts.
+	// KeptLocks is hypervisor.Host.KeptLocks, Multipaths is storage.Multipaths, Links is netlink.Read, and HostUses is resource.HostUses.
 	KeptLocks  func(ctx context.Context, vm string) error
 	Multipaths func(context.Context) ([]storage.Multipath, error)
 	Links      func() (netlink.Links, error)
-	Mounts     func() diskuse.Mounts
+	HostUses   diskuse.Survey
 	// Rebooter runs the upgrade hooks and reboots this host.
 	Rebooter Rebooter
 	// ReadHookLog returns the end of the output of the upgrade hooks.
@@ -343,7 +343,7 @@ func New(o Options, config string) *Daemon {
 	use := newDiskTracker(o, self, d.executor.Records)
 	d.holder = holder{link: l, dir: filepath.Join(o.RunDir, "holds"), disks: o.DiskMover}
 	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use, mirrors: o.Mirrors}
-	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, mounts: o.Mounts, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
+	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, survey: o.HostUses, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
 	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
 	d.executor.mayWait = func(ctx context.Context) (may bool) {
 		d.query(ctx, func() { may = d.core.StopsMayWait() })

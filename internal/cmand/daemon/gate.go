@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"fangnetz/internal/core/local"
@@ -64,6 +65,9 @@ func (x *Executor) checkRestart(ctx context.Context, c *conf.Config, svc *conf.S
 	if x.guard != nil {
 		if err := x.guard.checkDisks(ctx, c, svc.FullName()); err != nil {
 			return err
+		}
+		if use := x.guard.usedByMember(ctx, svc.FullName(), true); use != "" {
+			return errors.New(use)
 		}
 	}
 	if err := x.checkRecord(ctx, c, svc, here); err != nil || !here || x.guard == nil {

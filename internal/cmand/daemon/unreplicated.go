@@ -35,7 +35,7 @@ type unreplicated struct {
 	MoveDisk     *moveQuestion        `json:",omitempty"`          // asks the owner to begin a disk move
 	DiskTarget   *targetQuestion      `json:",omitempty"`          // asks what is at the target of a disk move
 	Replacement  *replacementQuestion `json:",omitempty"`          // asks whether the devices of a service have been replaced
-	HostUses     *vmQuestion          `json:",omitempty"`          // asks how the host itself uses the disks of a VM
+	HostUses     *usesQuestion        `json:",omitempty"`          // asks how the host itself uses the disks of a VM
 	Mirror       *mirrorQuestion      `json:",omitempty"`          // asks to change a DRBD replica
 	Answer       *answer              `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep      *keyStep             `json:",omitempty"`

@@ -1,18 +1,18 @@
 package diskuse
 
 import (
-	"cmp"
 	"errors"
+	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/blockdev"
-	"fangnetz/internal/sys/mounts"
 )
 
-// The host's own kernel can use a VM's disk too: it can have mounted it, and it caches it.
+// The host itself can use a VM's disk too: it can mount it, have a program write to it, and it caches it.
 
 // FlushCache is blockdev.FlushCache for an image. `id` is its recorded identity, which finds the volume of an iSCSI pool.
 func FlushCache(image string, id blockdev.ID) error {
@@ -33,23 +33,59 @@ func (vm VM) FlushCaches() (err error) {
 	return err
 }
 
-// Mounts are this host's writable mounts of block devices.
-type Mounts []mount
-
-type mount struct {
-	point string
-	uses  []use
+// HostUse is something on this host that may write to a device or file.
+type HostUse struct {
+	cluster.DeviceUse
+	Point string // its mount point, if the host itself has mounted it
 }
 
-// MountsIn examines a mount table. It reads only /proc and /sys.
-func MountsIn(table mounts.Table) (all Mounts) {
-	for _, m := range table {
-		// btrfs has a device number of its own.
-		if device := cmp.Or(blockdev.Numbered("", m.Number), blockdev.Named("", m.Device)); device != "" && !m.Has("ro") {
-			all = append(all, mount{m.Point, usesBelow(device)})
+// Survey is resource.HostUses. A key is MAJOR:MINOR of a device, or the path of a file.
+type Survey func(hidden bool, wanted func(key string) bool) map[string]HostUse
+
+// Of returns, by service, what may write to the disks on which some VMs would start.
+func (survey Survey) Of(vms []VM, hidden bool) map[string][]HostUse {
+	var disks []use
+	for _, vm := range vms {
+		vm = vm.Only(func(i Image) bool { return !i.LastRun && !i.Shareable })
+		disks = append(disks, vm.uses()...)
+	}
+	reached := map[string][]use{}
+	uses := survey(hidden, func(key string) bool {
+		written := writtenThrough(key)
+		for _, disk := range disks {
+			if slices.ContainsFunc(written, disk.receives) {
+				reached[key] = append(reached[key], disk)
+			}
+		}
+		return len(reached[key]) > 0
+	})
+	found := map[string][]HostUse{}
+	for _, key := range slices.Sorted(maps.Keys(uses)) {
+		for _, disk := range reached[key] {
+			u := uses[key]
+			u.Path = disk.Names[0]
+			found[disk.vm.Service] = append(found[disk.vm.Service], u)
 		}
 	}
-	return all
+	return found
+}
+
+// receives reports whether writes to another image reach this one. Those to the device below a logical volume do not, because
+// LVM's own commands make them.
+func (u use) receives(written use) bool {
+	below := u.builtOn(written) && !written.builtOn(u) && !u.Device.Overlaps(written.Device)
+	return !below && u.overlaps(written)
+}
+
+// writtenThrough returns the images that a key of a Survey stands for.
+func writtenThrough(key string) []use {
+	if filepath.IsAbs(key) {
+		return []use{{Image: Image{Names: []string{key}}, vm: &VM{}}}
+	}
+	if device := blockdev.Numbered("", key); device != "" {
+		return usesBelow(device)
+	}
+	return nil
 }
 
 // usesBelow returns a device, and the files and devices that a loop or NBD device in its stack passes its writes to.
@@ -66,25 +102,17 @@ func usesBelow(device blockdev.Device) []use {
 	return all
 }
 
-// Of returns the mounts of the disks on which a VM would start.
-func (ms Mounts) Of(vm VM) (found []cluster.ServiceDevice) {
-	vm = vm.Only(func(i Image) bool { return !i.LastRun && !i.Shareable })
-	for _, disk := range vm.uses() {
-		i := slices.IndexFunc(ms, func(m mount) bool { return slices.ContainsFunc(m.uses, disk.overlaps) })
-		if i >= 0 {
-			found = append(found, cluster.ServiceDevice{Path: disk.Names[0], MountedOn: ms[i].point})
-		}
-	}
-	return found
-}
-
 // Facts returns the entries of cluster.NodeHealth.Services from which the cluster foretells a refusal.
-func (ms Mounts) Facts(vms []VM) map[string]cluster.ServiceFacts {
+func (survey Survey) Facts(vms []VM) map[string]cluster.ServiceFacts {
 	facts := map[string]cluster.ServiceFacts{}
-	for _, vm := range vms {
-		if disks := ms.Of(vm); len(disks) > 0 {
-			facts[vm.Service] = cluster.ServiceFacts{Disks: disks}
+	for service, uses := range survey.Of(vms, false) {
+		var disks []cluster.ServiceDevice
+		for _, u := range uses {
+			if u.Point != "" {
+				disks = append(disks, cluster.ServiceDevice{Path: u.Path, MountedOn: u.Point})
+			}
 		}
+		facts[service] = cluster.ServiceFacts{Disks: disks}
 	}
 	return facts
 }

@@ -1,6 +1,7 @@
 package diskuse
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,7 +10,6 @@ import (
 
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/blockdev"
-	"fangnetz/internal/sys/mounts"
 	"fangnetz/internal/testing/prereq"
 )
 
@@ -47,20 +47,26 @@ func TestMountsOfDisks(t *testing.T) {
 	partition := loopOn(t, lun, "--offset", "4096")
 	onLUN, onFile := "<source dev='"+lun+"'/>", "<source file='"+image+"'/>"
 	for name, tt := range map[string]struct {
-		disk, mounted, option string
-		want                  bool
+		disk, used string
+		want       bool
 	}{
-		"the device":       {onLUN, lun, "rw", true},
-		"another name":     {onLUN, otherName, "rw", true},
-		"a part of it":     {onLUN, partition, "rw", true},
-		"the image":        {onFile, lun, "rw", true},
-		"read-only":        {onLUN, lun, "ro", false},
-		"another device":   {onLUN, otherLUN, "rw", false},
-		"another image":    {onFile, otherLUN, "rw", false},
-		"a shareable disk": {onLUN + "<shareable/>", lun, "rw", false},
+		"the device":       {onLUN, lun, true},
+		"another name":     {onLUN, otherName, true},
+		"a part of it":     {onLUN, partition, true},
+		"the image":        {onFile, lun, true},
+		"the file itself":  {onFile, image, true},
+		"another device":   {onLUN, otherLUN, false},
+		"another image":    {onFile, otherLUN, false},
+		"another file":     {onFile, other, false},
+		"a shareable disk": {onLUN + "<shareable/>", lun, false},
 	} {
-		table := mounts.Table{{Point: "/", Number: "0:1"}, {Point: "/mnt", Number: blockdev.Number(tt.mounted), Options: []string{tt.option}}}
-		if got := MountsIn(table).Of(withDisk(t, tt.disk)); (len(got) == 1 && got[0].MountedOn == "/mnt") != tt.want {
+		survey := Survey(func(_ bool, wanted func(string) bool) map[string]HostUse {
+			if key := cmp.Or(blockdev.Number(tt.used), tt.used); wanted(key) {
+				return map[string]HostUse{key: {Point: "/mnt"}}
+			}
+			return nil
+		})
+		if got := survey.Facts([]VM{withDisk(t, tt.disk)})[""].Disks; (len(got) == 1 && got[0].MountedOn == "/mnt") != tt.want {
 			t.Errorf("%s: the mounts are %+v; want one: %v", name, got, tt.want)
 		}
 	}

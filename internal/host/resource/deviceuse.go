@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/sys/mounts"
@@ -35,8 +37,9 @@ func (h *Host) DeviceUses(ctx context.Context, text string, groups map[string]cl
 		for name, orders := range groups {
 			for _, t := range startsOf(ctx, read.tree.group(name)) {
 				for _, number := range survey.devicesOf(t, orders.Devices[devicePath(t.device())]) {
-					if use := survey.useOf(t, number); use.By != "" {
-						found[name] = append(found[name], use)
+					if use := survey.useOf(number, filepath.Clean(t.attr("mountpoint"))); use.By != "" {
+						use.Path, use.ID = devicePath(t.device()), string(blockdev.Numbered("", number).ID())
+						found[name] = append(found[name], use.DeviceUse)
 					}
 				}
 			}
@@ -87,25 +90,74 @@ func (s useSurvey) devicesOf(t *task, identity string) []string {
 	return numbers
 }
 
-// useOf returns what uses a device of an <fs>. By is empty if nothing does.
-func (s useSurvey) useOf(t *task, number string) cluster.DeviceUse {
-	device := blockdev.Numbered("", number)
-	use := cluster.DeviceUse{Path: devicePath(t.device()), ID: string(device.ID())}
-	mounted := slices.DeleteFunc(slices.Clone(s.mounts()), func(m strayMount) bool { return deviceOf(m.Mount) != number })
+// foundUse is what uses a device or file. By is empty if nothing does.
+type foundUse struct {
+	diskuse.HostUse
+	readOnly bool
+}
+
+// useOf returns what uses a device, given by its number, or a file. `point` is where its resource mounts it, if it has one.
+func (s useSurvey) useOf(key, point string) (use foundUse) {
+	name := blockdev.Numbered("", key).Name()
+	mounted := slices.DeleteFunc(slices.Clone(s.mounts()), func(m strayMount) bool { return deviceOf(m.Mount) != key })
 	onHost := slices.DeleteFunc(slices.Clone(mounted), func(m strayMount) bool { return !m.onHost() })
-	elsewhere := func(m strayMount) bool { return m.Point != filepath.Clean(t.attr("mountpoint")) }
 	switch {
-	case len(mounted) > 0 && slices.Contains(clusterTypes, mounted[0].Type):
+	case len(mounted) > 0 && slices.Contains(clusterTypes, mounted[0].Type) && point != "":
 	case len(mounted) > 0:
 		use.By = "mounted on " + append(onHost, mounted...)[0].describe()
-		use.Passive = !slices.ContainsFunc(mounted, func(m strayMount) bool { return !m.Has("ro") })
-		use.InPlace = len(onHost) > 0 && !slices.ContainsFunc(onHost, elsewhere)
-	case hasDriver(device.Name()):
-		use.By = "unmounted, but still used by " + holdersOf(number)
-	case s.writers()[number] != 0:
-		use.By, use.Passive = "open for writing in "+describeProcess(s.writers()[number]), true
+		use.readOnly = !slices.ContainsFunc(mounted, func(m strayMount) bool { return !m.Has("ro") })
+		use.InPlace = len(onHost) > 0 && !slices.ContainsFunc(onHost, func(m strayMount) bool { return m.Point != point })
+		if use.Passive = use.readOnly; len(onHost) > 0 {
+			use.Point = onHost[0].Point
+		}
+	case !filepath.IsAbs(key) && hasDriver(name):
+		options, _ := os.ReadFile("/proc/fs/ext4/" + name + "/options") // XFS does not tell
+		ctx, cancel := context.WithTimeout(context.Background(), useTime/3)
+		defer cancel()
+		holders, _ := wait.Call(ctx, func(context.Context) (string, error) { return holdersOf(key), nil }) // a busy host has many files
+		use.By, use.readOnly = "unmounted, but still used by "+cmp.Or(holders, "a process or the kernel"), strings.HasPrefix(string(options), "ro\n")
+	case s.writers()[key] != 0:
+		use.By, use.Passive = "open for writing in "+describeProcess(s.writers()[key]), true
 	}
 	return use
+}
+
+// HostUses returns what may write to the devices and files that are `wanted`, except libvirt's guests. Without `hidden`, it is cheap, and
+// finds only the host's own mounts. It accesses no storage.
+func HostUses(hidden bool, wanted func(key string) bool) map[string]diskuse.HostUse {
+	survey := useSurvey{sync.OnceValue(hostMounts), func() map[string]int { return nil }}
+	var keys []string
+	if hidden {
+		guests := qemuproc.Scan("/")
+		writers := blockdev.WritersExcept(func(pid int) bool { name, _ := guests.Identify(pid, nil); return name != "" })
+		survey = useSurvey{sync.OnceValue(allMounts), func() map[string]int { return writers }}
+		keys = slices.Collect(maps.Keys(writers))
+		drivers, _ := filepath.Glob("/sys/fs/*/*")
+		for _, dir := range drivers {
+			keys = append(keys, blockdev.At("/sys/class/block/"+filepath.Base(dir)).Attribute("dev"))
+		}
+	}
+	for _, m := range survey.mounts() {
+		keys = append(keys, deviceOf(m.Mount))
+	}
+	found := map[string]diskuse.HostUse{}
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
+		if noDevice := key == "" || strings.HasPrefix(key, "0:"); noDevice || !wanted(key) {
+			continue
+		}
+		if use := survey.useOf(key, ""); use.By != "" && !use.readOnly {
+			found[key] = use.HostUse
+		}
+	}
+	return found
+}
+
+func hostMounts() (found []strayMount) {
+	table, _ := mounts.Active("") // /proc is always there
+	for _, m := range slices.Backward(table) {
+		found = append(found, strayMount{m, []int{os.Getpid()}})
+	}
+	return found
 }
 
 // clusterTypes are the file systems that several nodes may mount. An <fs> without fstype accepts them.

@@ -72,7 +72,10 @@ func SmallerDevice(path string, found, wanted int64) string {
 	return fmt.Sprintf("%s has only %d of the service's %d bytes; rescan the device", path, found, wanted)
 }
 
-// DeviceUse describes something outside the cluster's control that uses the device of an <fs> on a node.
+// Flushing is the use of a VM's disk by a node that has not written its cache in time.
+var Flushing = DeviceUse{Path: "a disk", By: "still being written from the page cache (sync)", Passive: true}
+
+// DeviceUse describes something outside the cluster's control that uses the device of an <fs>, or a disk of a VM, on a node.
 type DeviceUse struct {
 	Path string
 	ID   string `json:",omitempty"`

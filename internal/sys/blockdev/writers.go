@@ -12,19 +12,25 @@ import (
 
 // Writers returns one other process that has each file open for writing. The key is MAJOR:MINOR for a block device,
 // and otherwise the path.
-func Writers() map[string]int {
+func Writers() map[string]int { return WritersExcept(func(int) bool { return false }) }
+
+// WritersExcept is Writers without some processes.
+func WritersExcept(ignored func(pid int) bool) map[string]int {
 	found := map[string]int{}
-	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	for _, link := range descriptors {
-		key := written(link)
-		pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
-		if key == "" || pid == os.Getpid() {
+	processes, _ := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range processes {
+		pid, _ := strconv.Atoi(filepath.Base(dir))
+		if pid == os.Getpid() || ignored(pid) {
 			continue
 		}
-		if strings.HasPrefix(key, "/dev/") { // stat could hang on another file
-			key = cmp.Or(Number(link), key)
+		descriptors, _ := filepath.Glob(dir + "/fd/*")
+		for _, link := range descriptors {
+			if key := written(link); strings.HasPrefix(key, "/dev/") { // stat could hang on another file
+				found[cmp.Or(Number(link), key)] = pid
+			} else if key != "" {
+				found[key] = pid
+			}
 		}
-		found[key] = pid
 	}
 	return found
 }

@@ -54,7 +54,7 @@ func inertOptions() daemon.Options {
 		KeptLocks:     func(context.Context, string) error { return nil },
 		Multipaths:    func(context.Context) ([]storage.Multipath, error) { return nil, nil },
 		Links:         func() (netlink.Links, error) { return nil, errInert },
-		Mounts:        func() diskuse.Mounts { return nil },
+		HostUses:      func(bool, func(string) bool) map[string]diskuse.HostUse { return nil },
 		ReadHookLog:   func() (string, error) { return "", errInert },
 		Override:      func(string) (daemon.Pipe, error) { return nil, errInert },
 		RemovePipe:    func(string) error { return nil },

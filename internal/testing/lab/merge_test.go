@@ -94,7 +94,9 @@ func TestOverlayOfAnotherProgram(t *testing.T) {
 	restarted, lost := p.add(t, writer{name: "restarted", idles: true}), p.add(t, writer{name: "lost", idles: true})
 	prepared := p.add(t, writer{name: "prepared"})
 	p.form(t)
-	create := func(w writer) string { return fmt.Sprintf("qemu-img create -q -f qcow2 -F raw -b %s %[1]s.test; ", w.image()) }
+	create := func(w writer) string {
+		return fmt.Sprintf("qemu-img create -q -f qcow2 -F raw -b %s %[1]s.test; ", w.image())
+	}
 	write := func(w writer) string { return "qemu-io -c 'write 8k 4k' " + w.image() + ".test; " }
 	for _, w := range p.guests {
 		since := time.Now()
