@@ -93,7 +93,7 @@ func (g *startGuard) usedByMember(ctx context.Context, service string, runs bool
 	var members cluster.NodeIDs
 	var c *conf.Config
 	g.query(ctx, func() { members, c = g.core.View().Members, g.core.Conf() })
-	ctx, cancel := context.WithTimeout(ctx, surveyTime+flushTime+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, surveyTime+time.Second) // less than the hook of a manual start waits
 	defer cancel()
 	return cmp.Or(wait.Map(members, len(members), func(id cluster.NodeID) string {
 		a := g.askMember(ctx, id, findTime, func(q *question) unreplicated {
