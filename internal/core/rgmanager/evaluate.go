@@ -55,10 +55,10 @@ func (m *Manager) unaccounted(s *service, blocked bool) bool {
 // while a node that cannot be queried may be running the service or may have a newer VM record
 // (Manager.blockers). It is called again when those nodes have answered or are fenced.
 func (m *Manager) consider(s *service, online cluster.NodeIDs) {
-	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
+	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || m.barred(s, defersSearch) {
 		return
 	}
-	blocked := m.Locked || m.inMaintenance() || len(online) == 0 || m.awaitsStorage(s) || len(m.unaskedAbsent(s)) > 0
+	blocked := len(online) == 0 || m.barred(s, defersPlacement)
 	if transitional(s.State) || m.unaccounted(s, blocked) {
 		if len(s.MayRun) > 0 {
 			m.begin(s, &job{Kind: locateOnly, Origin: s.MayRun[0], Why: reason.New(whyStateUnknown)})

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/conf"
 )
 
@@ -59,15 +58,15 @@ func (m *Manager) handover(c *conf.Config) string {
 	return ""
 }
 
-// awaitsRemoval returns why a service must wait: a removed service that is still being stopped holds one
-// of its resources. It returns the zero Reason if there is no such service.
-func (m *Manager) awaitsRemoval(s *service) reason.Reason {
+// removedHolder returns a removed service that has not stopped yet and holds a resource of s, and that resource. Both
+// names are empty if there is no such service.
+func (m *Manager) removedHolder(s *service) (holder, resource string) {
 	for _, from := range m.Removed {
 		for _, name := range from.Resources {
 			if from.FullName() != s.conf.FullName() && slices.Contains(s.conf.Resources, name) {
-				return reason.New(whyResourceHeld, name, from.FullName())
+				return from.FullName(), name
 			}
 		}
 	}
-	return reason.Reason{}
+	return "", ""
 }

@@ -85,8 +85,11 @@ func (m *Manager) comesUp(s *service) bool {
 // couldStart reports whether a service should run, has not failed to, and has a node.
 func (m *Manager) couldStart(s *service) bool {
 	failed := s.State == cluster.Failed || s.State == cluster.Disabled || s.Backoff.Reported
-	keptOff := s.Frozen || m.Locked || s.Emigration == emigrated
-	if failed || keptOff || !m.shouldRun(s) {
+	barred := m.Locked || s.Emigration == emigrated
+	if m.protocol >= featureStartBars {
+		barred = m.barred(s, endsTurn)
+	}
+	if failed || s.Frozen || barred || !m.shouldRun(s) {
 		return false
 	}
 	online := m.eligible()
