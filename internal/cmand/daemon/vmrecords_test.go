@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/model/cluster"
@@ -218,4 +219,39 @@ func TestIdleClusterSendsNoRecords(t *testing.T) {
 			t.Errorf("%d record events while forming and %d while idle; want some and none", forming, events.Load())
 		}
 	})
+}
+
+// slowSearch is a hypervisor that needs a second to say whether it runs a VM.
+type slowSearch struct{ simhost.Hypervisor }
+
+func (h slowSearch) List(ctx context.Context) ([]cluster.VM, error) {
+	time.Sleep(time.Second)
+	return h.Hypervisor.List(ctx)
+}
+
+func (h slowSearch) VM(ctx context.Context, name string) (cluster.VM, bool, error) {
+	time.Sleep(time.Second)
+	return h.Hypervisor.VM(ctx, name)
+}
+
+func TestSyncAwaitsTheFirstRecord(t *testing.T) {
+	slow := func(_ cluster.NodeID, o *daemon.Options) {
+		o.Hypervisor = slowSearch{o.Hypervisor.(simhost.Hypervisor)}
+	}
+	for service, want := range map[string]cluster.Result{"vm:running": cluster.Success, "vm:undefined": cluster.Failure} {
+		t.Run(service, func(t *testing.T) {
+			bubbleWith(t, 3, 2, slow, func(t *testing.T, c *daemontest.Cluster) {
+				c.World.Define("running", 1)
+				c.World.Lock()
+				c.World.Host(1).Begin("vm:running", simhost.Run{Manual: true})
+				c.World.Unlock()
+				push(t, c, 2, 2, `<vm name="a"/><vm name="running"/><vm name="undefined"/>`)
+				began := time.Now()
+				got, err := c.Node(2).SyncRecord(t.Context(), service)
+				if took := time.Since(began); err != nil || got.Result != want || took > 20*time.Second {
+					t.Errorf("sync = %+v, %v after %v; want %v within 20 s", got, err, took, want)
+				}
+			})
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -134,16 +135,18 @@ func (s *recordSyncer) recordSources(service string) (cluster.NodeIDs, wire.Answ
 	return members, wire.Answer{}
 }
 
-// awaitStored waits until every member has stored the current version of a VM's record, or a later one.
+// awaitStored waits until every member has stored the current version of a VM's record, or a later one. An added VM
+// gets its first record only after the search has found its node.
 func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.Config) (wire.Answer, error) {
 	var behind []string
 	for {
 		var refusal wire.Answer
 		var status *cluster.RecordStatus
-		inStep, stamped := false, false
+		inStep, stamped, mayRun := false, false, false
 		if !s.query(context.WithoutCancel(ctx), func() {
 			if inStep, refusal = s.core.InStep(), s.recordRefusal(service); refusal.Result == cluster.Success {
 				status, stamped = s.core.Manager().RecordStatus(service), s.core.Manager().EpochStampDurable()
+				mayRun = slices.ContainsFunc(s.core.Manager().MayRunOn(service), s.core.Members().Has)
 			}
 		}) {
 			return wire.Answer{}, errStopping
@@ -152,6 +155,8 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 		case refusal.Result != cluster.Success:
 			return refusal, nil
 		case !inStep:
+		case status == nil && mayRun:
+			behind = []string{"the node that may run the VM"}
 		case status == nil:
 			return wire.Answer{Result: cluster.Failure, Problem: "there is no record, because no node's libvirt knows the VM"}, nil
 		case status.Problem != "":
