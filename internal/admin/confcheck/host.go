@@ -133,7 +133,7 @@ func (h *Host) undefined(ctx context.Context, p Proposal, c, now *conf.Config) (
 		}
 		text := fmt.Sprintf(message, s.FullName())
 		if recorded {
-			text = fmt.Sprintf("%s is not defined in libvirt on any node that has reported; the cluster has kept its record, and starts it from that (see cmand record list %[1]s)", s.FullName())
+			text = fmt.Sprintf("%s is not defined in libvirt on any node that has reported; it may be running outside the cluster, and waits until you disable and enable it; it then starts from its kept record", s.FullName())
 		}
 		if !found {
 			faults = append(faults, p.Next.FaultAt(conf.Warning, "vm", "name", s.Name, text))

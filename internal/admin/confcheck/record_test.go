@@ -20,7 +20,7 @@ func TestAddedVMWithRecord(t *testing.T) {
 	got := findings.Error() + effects.Error()
 	for _, want := range []string{
 		"vm:stale may have changed on node7", "cmand record restore vm:stale current",
-		"the cluster has kept its record",
+		"waits until you disable and enable it",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the result lacks %q:\n%s", want, got)

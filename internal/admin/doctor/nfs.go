@@ -23,9 +23,6 @@ func nfs(h *host, out *notes, uses map[string][]readiness.Target) {
 		if written[m.Point] && m.Served() && !mounts.Retried(h.Root, m.Point) {
 			out.add("nfs", cluster.FoundAdvice, "editor /etc/fstab", m.Point+" is not in /etc/fstab, so cmand does not mount it if its server boots after this host")
 		}
-		if written[m.Point] && m.Type == "nfs4" {
-			nfsLease(h, out, m.Point)
-		}
 		if !written[m.Point] || !strings.HasPrefix(m.Type, "nfs") {
 			continue
 		}

@@ -2,16 +2,10 @@ package doctor
 
 import (
 	"context"
-	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
-	"time"
 
 	"fangnetz/internal/host/qdisk"
-	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
-	"fangnetz/internal/sys/mounts"
 )
 
 // outages reports what would keep a guest from outlasting an outage of the network.
@@ -27,24 +21,6 @@ func outages(_ context.Context, h *host, out *notes) error {
 			"bond the cluster link across two switches; %s with a second cluster link", sctpFallback)
 	}
 	return nil
-}
-
-var leaseTime = regexp.MustCompile(`lease_time=(\d+)`)
-
-// nfsLease reports an NFSv4 mount whose lease can expire within outage_timeout. Linux fails all I/O under a lost lock,
-// and QEMU locks its images.
-func nfsLease(h *host, out *notes, point string) {
-	_, stats, _ := strings.Cut(h.read("/proc/self/mountstats"), " mounted on "+strings.ReplaceAll(point, " ", `\040`)+" with fstype nfs")
-	stats, _, _ = strings.Cut(stats, "\ndevice ")
-	seconds := 90
-	if m := leaseTime.FindStringSubmatch(stats); m != nil {
-		seconds, _ = strconv.Atoi(m[1])
-	}
-	// The client renews the lease when two thirds of it have passed.
-	if h.read(mounts.RecoverLocks) == "N" && time.Duration(seconds)*time.Second/3 < h.Conf.OutageTimeout {
-		out.add("nfs", cluster.FoundWarning, mounts.RecoverLocksCommand,
-			fmt.Sprintf("%s has an NFS lease of %d s; after a longer outage, the server may drop the image locks, and the guests get I/O errors until they are restarted", point, seconds))
-	}
 }
 
 // witnessStorage reports a quorum disk on storage that has not passed a test with a dead peer.

@@ -116,6 +116,9 @@ func (n *notes) problem(p readiness.Problem, services []string) {
 	if p.Need.Kind == cluster.NeedMedium {
 		effect.severity, effect.text = cluster.FoundWarning, " would start on this node with an empty drive"
 	}
+	if p.Cause == cluster.CauseLeftOut {
+		effect.text = " would start on this node without a disk"
+	}
 	if p.Advisory() {
 		effect.severity = cluster.FoundAdvice
 	}
@@ -128,10 +131,9 @@ func (n *notes) problem(p readiness.Problem, services []string) {
 	n.add(p.Check, cmp.Or(effect.severity, cluster.FoundWarning), p.Command, subject+p.Text)
 }
 
-// guestAccess names the VMs that lack a device which is needed in an emergency, or that may sleep. Each change takes a
-// restart.
+// guestAccess names the VMs that lack a device which is needed in an emergency. Each change takes a restart.
 func guestAccess(_ context.Context, h *host, out *notes) error {
-	var noDisplay, noChannel, sleepers []string
+	var noDisplay, noChannel []string
 	for _, m := range h.vms() {
 		if unreadable := m.domain.Name == ""; unreadable {
 			continue
@@ -145,9 +147,6 @@ func guestAccess(_ context.Context, h *host, out *notes) error {
 		if m.domain.LacksACPI() {
 			out.warn(fmt.Sprintf(cluster.NoACPIRemedy, cluster.ShellWord(m.Name)), cluster.NoACPIWarning, m.FullName())
 		}
-		if m.domain.MaySleep() {
-			sleepers = append(sleepers, m.FullName())
-		}
 	}
 	if len(noDisplay) > 0 {
 		out.advise("virt-xml NAME --add-device --graphics vnc,listen=none # applies at the next start",
@@ -156,10 +155,6 @@ func guestAccess(_ context.Context, h *host, out *notes) error {
 	if len(noChannel) > 0 {
 		out.advise("virt-xml NAME --add-device --channel unix,target.type=virtio,target.name=org.qemu.guest_agent.0 # applies at the next start",
 			"without an agent channel, heartbeat and ready cannot watch %s", cluster.Abbreviate(noChannel))
-	}
-	if len(sleepers) > 0 {
-		out.advise("virt-xml NAME --edit --pm suspend_to_mem.enabled=off,suspend_to_disk.enabled=off # applies at the next start",
-			"%s may suspend to RAM, as an idle desktop does; the cluster takes a sleeping guest for a failed one, and forces it off", cluster.Abbreviate(sleepers))
 	}
 	return nil
 }

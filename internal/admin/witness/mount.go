@@ -102,10 +102,6 @@ func (h Host) checkMount(m mounts.Mount, uses conf.StorageUses, p *Place) error 
 	if p.Untested = qdisk.FitnessOf(m) == qdisk.Untested; p.Untested {
 		p.Warnings = append(p.Warnings, untested(m.Point, m.Type)+"; cut one host's power before production")
 	}
-	if m.Type == "nfs4" && h.read(mounts.RecoverLocks) == "N" {
-		p.Warnings = append(p.Warnings, "the witness needs no NFS locks, but if you also keep disks of guests in "+m.Point+
-			", a long network outage can cause I/O errors there; in that case, run: "+mounts.RecoverLocksCommand)
-	}
 	if p.Remote && !mounts.AtBoot(h.Root, m.Point) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%s is not mounted at boot, so the witness would be missing after a reboot; add it to /etc/fstab", m.Point))
 	} else if p.Remote && !mounts.Retried(h.Root, m.Point) {

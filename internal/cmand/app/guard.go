@@ -166,6 +166,9 @@ func admitStart(ctx context.Context, p paths, name, definition string, incoming 
 			return err
 		}
 	}
+	if !incoming {
+		h.RefreshVolumes(ctx, name, domain.Images())
+	}
 	return h.PrepareDisks(ctx, domain, stored.Record)
 }
 

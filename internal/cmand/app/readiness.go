@@ -40,6 +40,10 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 			stored, _ := storedRecord(p, svc)
 			return stored.Chains
 		},
+		Temporary: func(svc conf.Service) []string {
+			stored, _ := storedRecord(p, svc)
+			return stored.TemporaryImages()
+		},
 		Managed: sync.OnceValue(startGuard(p).Managed),
 		LastLibvirt: func(svc conf.Service) uint32 {
 			stored, _ := storedRecord(p, svc)

@@ -79,8 +79,11 @@ func (w *damageWatch) judgePivots(ctx context.Context, c *conf.Config, store *vm
 	var durable cluster.RecordVersion
 	w.query(ctx, func() {
 		if m := w.core.Manager(); !w.isCutOff() && (m.RecordDurable(service) || m.RecordSurvives(service)) {
+			// Until the VM's next start, this node can still bring the pivot into the record.
 			role, _ := m.RecordRole(service, w.self)
-			durable = role.Version
+			if now, _ := m.Ownership(service); now.Started || !role.Holder && role.Version.Holder != 0 {
+				durable = role.Version
+			}
 		}
 	})
 	if durable.IsZero() {

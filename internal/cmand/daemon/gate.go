@@ -66,7 +66,7 @@ func (x *Executor) checkRestart(ctx context.Context, c *conf.Config, svc *conf.S
 		if err := x.guard.checkDisks(ctx, c, svc.FullName()); err != nil {
 			return err
 		}
-		if use := x.guard.usedByMember(ctx, svc.FullName(), true); use != "" {
+		if use := x.guard.usedByMember(ctx, svc.FullName(), true, ""); use != "" {
 			return errors.New(use)
 		}
 	}

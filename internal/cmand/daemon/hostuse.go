@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -26,13 +25,9 @@ const (
 
 // hostUses returns how this node still writes to the disks of some VMs, by service. With `flush`, it first writes
 // its cache, which can hold the writes of a killed QEMU or of a restore.
-func (g *startGuard) hostUses(ctx context.Context, c *conf.Config, flush bool, services ...string) map[string][]cluster.DeviceUse {
-	vms := wait.Map(services, len(services), func(service string) diskuse.VM { return g.use.Of(ctx, c, service) })
-	limited, cancel := context.WithTimeout(ctx, surveyTime)
-	defer cancel()
-	writers, _ := wait.Call(limited, func(context.Context) (map[string][]diskuse.HostUse, error) { return g.survey.Of(vms, true), nil })
+func (g *startGuard) hostUses(ctx context.Context, flush bool, vms ...diskuse.VM) map[string][]cluster.DeviceUse {
 	found := map[string][]cluster.DeviceUse{}
-	for service, uses := range writers {
+	for service, uses := range g.writers(ctx, vms) {
 		for _, u := range uses {
 			if u.Point != "" {
 				u.By += " (umount " + cluster.ShellWord(u.Point) + ")"
@@ -42,10 +37,25 @@ func (g *startGuard) hostUses(ctx context.Context, c *conf.Config, flush bool, s
 	}
 	for i, pending := range wait.Map(vms, len(vms), func(vm diskuse.VM) bool { return flush && !g.flushes(ctx, vm) }) {
 		if pending {
-			found[services[i]] = append(found[services[i]], cluster.Flushing)
+			found[vms[i].Service] = append(found[vms[i].Service], cluster.Flushing)
 		}
 	}
 	return found
+}
+
+// writers looks twice if it finds something, because a program such as smartd opens a disk for writing for a moment.
+func (g *startGuard) writers(ctx context.Context, vms []diskuse.VM) map[string][]diskuse.HostUse {
+	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+	look := func(context.Context) (map[string][]diskuse.HostUse, error) { return g.survey.Of(vms, true), nil }
+	first, _ := wait.Call(ctx, look)
+	if len(first) == 0 || wait.Sleep(ctx, surveyTime/6) != nil {
+		return first
+	}
+	if second, late := wait.Call(ctx, look); late == nil {
+		return second
+	}
+	return first
 }
 
 // flushes reports whether the cache of a VM's devices was written within flushTime. One flush runs at a time.
@@ -76,7 +86,7 @@ func (x *Executor) vmUses(ctx context.Context, a rgmanager.Find, c *conf.Config,
 	if x.guard == nil || len(idle) == 0 {
 		return nil
 	}
-	return x.guard.hostUses(ctx, c, true, idle...)
+	return x.guard.hostUses(ctx, true, wait.Map(idle, len(idle), func(service string) diskuse.VM { return x.guard.use.Of(ctx, c, service) })...)
 }
 
 // noteUses adds the uses of a VM's disks to the answer of a search. Unwritten data counts like a guest that may still run,
@@ -89,31 +99,62 @@ func noteUses(seen *rgmanager.FindResult, uses []cluster.DeviceUse) {
 }
 
 // usedByMember returns why a member's use of a VM's disks forbids its start, or "". A VM that `runs` continues beside a passive use.
-func (g *startGuard) usedByMember(ctx context.Context, service string, runs bool) string {
+// See usesQuestion for `detached`.
+func (g *startGuard) usedByMember(ctx context.Context, service string, runs bool, detached string) (why string) {
 	var members cluster.NodeIDs
 	var c *conf.Config
 	g.query(ctx, func() { members, c = g.core.View().Members, g.core.Conf() })
 	ctx, cancel := context.WithTimeout(ctx, surveyTime+time.Second) // less than the hook of a manual start waits
 	defer cancel()
-	return cmp.Or(wait.Map(members, len(members), func(id cluster.NodeID) string {
-		a := g.askMember(ctx, id, findTime, func(q *question) unreplicated {
-			return unreplicated{HostUses: &usesQuestion{vmQuestion{*q, service}, runs}}
+	for i, a := range wait.Map(members, len(members), func(id cluster.NodeID) answer {
+		return g.askMember(ctx, id, findTime, func(q *question) unreplicated {
+			return unreplicated{HostUses: &usesQuestion{vmQuestion{*q, service}, runs, detached}}
 		})
-		if i := slices.IndexFunc(a.Uses, func(u cluster.DeviceUse) bool { return !runs || !u.Passive }); i >= 0 {
-			return "on " + c.NodeName(id) + ", " + a.Uses[i].Path + " is " + a.Uses[i].By
+	}) {
+		for _, u := range a.Uses {
+			if runs && u.Passive {
+				continue
+			}
+			if why = "on " + c.NodeName(members[i]) + ", " + u.Path + " is " + u.By; !u.Vague() {
+				return why
+			}
 		}
-		return ""
-	})...)
+		if a.Problem != "" && detached != "" {
+			why = c.NodeName(members[i]) + " does not answer"
+		}
+	}
+	return why
+}
+
+// whyStaysOut returns why a VM must not get back a disk that its guest has lost, or "".
+func (g *startGuard) whyStaysOut(ctx context.Context, service, element string) string {
+	mixed := true
+	if g.query(ctx, func() { mixed = g.mixedReleases() }); mixed {
+		return "a member with an older release cannot tell whether it uses the disk"
+	}
+	return g.usedByMember(ctx, service, false, element)
 }
 
 // usesQuestion asks a member for its hostUses.
 type usesQuestion struct {
 	vmQuestion
 	Runs bool `json:",omitempty"` // the VM is running, so no cache is flushed
+	// Detached is the <disk> element of a disk that the VM would get back. The question then concerns only that disk.
+	Detached string `json:",omitempty"`
 }
 
 func (g *startGuard) answerHostUses(ctx context.Context, q usesQuestion) {
-	if c, err := g.ActiveConfig(ctx); err == nil {
-		g.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID, Uses: g.hostUses(ctx, c, !q.Runs, q.Service)[q.Service]}})
+	c, err := g.ActiveConfig(ctx)
+	if err != nil {
+		return
 	}
+	vm, a := g.use.Of(ctx, c, q.Service), answer{ID: q.ID}
+	if q.Detached != "" {
+		var user string
+		if vm, user = g.use.Detached(ctx, c, q.Service, q.Detached); user != "" {
+			a.Uses = []cluster.DeviceUse{{Path: "it", By: "a disk of " + user}}
+		}
+	}
+	a.Uses = append(a.Uses, g.hostUses(ctx, !q.Runs, vm)[q.Service]...)
+	g.broadcastUnreplicated(ctx, unreplicated{Answer: &a})
 }

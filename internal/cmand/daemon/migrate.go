@@ -42,7 +42,7 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 	var sentAt time.Time
 	var sent, last cluster.Progress
 	var detour string
-	here, err := x.Hypervisor.Migrate(ctx, vm, to.Name, func(p cluster.Progress) {
+	report := func(p cluster.Progress) {
 		if p.Detour != "" {
 			detour = p.Detour
 			return
@@ -56,6 +56,11 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 		}
 		sent, sentAt = p, period
 		x.Progress(cluster.Migration{Service: a.Service, From: a.On, To: a.To, Progress: p})
+	}
+	var here bool
+	err := x.withDisplay(ctx, a.Service, func(ctx context.Context) (err error) {
+		here, err = x.Hypervisor.Migrate(ctx, vm, to.Name, report)
+		return err
 	})
 	if took := time.Since(began); err == nil {
 		mib := float64(last.Processed) / (1 << 20)

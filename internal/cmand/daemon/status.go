@@ -33,6 +33,7 @@ func (d *Daemon) status() cluster.Status {
 		d.core.SetAge(&st, time.Now())
 		d.core.ExplainWaits(&st, time.Now())
 		m.ShowBackups(&st, time.Now())
+		d.showLeftOut(st.Services)
 		d.alarms.addTo(&st)
 		return st
 	}

@@ -41,6 +41,7 @@ type recordSyncer struct {
 	executor    *Executor
 	definitions *definitions
 	redefined   func(service string) // called when a VM's definition or disks have changed
+	leftOut     sync.Map             // by service: the LeftOut of its record
 	checked     sync.Map             // by service, a hash of the definition and disks at the last call of `redefined`
 }
 
@@ -55,18 +56,35 @@ func (s *recordSyncer) openRecords(o *Options) {
 	s.executor.Records, s.executor.Cipher, s.executor.RecordStored = store, keys, s.recordStored
 	o.Self.Records, o.Self.RecordKey, o.Self.Definitions = store.Versions(), keys.PublicKey(), s.definitions.services()
 	o.Self.Leftovers = store.Leftovers()
+	for service := range o.Self.Records {
+		stored, _ := store.Newest(service) // the start of the VM reports an unreadable record
+		s.leftOut.Store(service, stored.LeftOut)
+	}
 }
 
 // recordStored runs outside the event loop after a new version of a VM's record has been written to disk.
 func (s *recordSyncer) recordStored(service string) {
 	s.definitions.remove(service)
 	stored, _ := s.executor.Records.Newest(service) // the start of the VM reports an unreadable record
+	s.leftOut.Store(service, stored.LeftOut)
 	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks, stored.File.Former, stored.Storage, stored.Libvirt,
 		stored.Chains.Backing, stored.Chains.Overlays, stored.Chains.Foreign))
 	// Repeat the VM's readiness check only if its definition, disks or devices have changed, and not after every
 	// change to its TPM state.
 	if before, _ := s.checked.Swap(service, requirements); before != requirements {
 		s.redefined(service)
+	}
+}
+
+// showLeftOut gives each VM that runs without a hot-plugged disk an incident, unless it has another.
+func (s *recordSyncer) showLeftOut(services []cluster.Service) {
+	for i := range services {
+		svc := &services[i]
+		if images, _ := s.leftOut.Load(svc.Name); images != nil && len(images.([]string)) > 0 && svc.State == cluster.Started && svc.Incident == nil {
+			svc.Incident = &cluster.Incident{Kind: cluster.IncidentDegraded, Cause: fmt.Sprintf(
+				"it was started without the hot-plugged disk %s, which no node had; attach that again, or accept its loss with 'virsh metadata %s %s --live --remove' on its node",
+				s.conf().Secrets.Redact(cluster.Abbreviate(images.([]string))), cluster.ShellWord(strings.TrimPrefix(svc.Name, "vm:")), domxml.LeftOutURI)}
+		}
 	}
 }
 

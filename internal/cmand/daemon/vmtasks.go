@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -20,8 +19,6 @@ const (
 	RecordWait = 15 * time.Second
 	// refreshTime is the timeout for rereading a VM's state from libvirt and the disk, which may hang.
 	refreshTime = 10 * time.Second
-	// installTime is the timeout for restoring a VM's state from its record before the VM starts.
-	installTime = time.Minute
 	// sendBytes is the size in bytes at which no further record is added to a message.
 	sendBytes = 256 << 10
 )
@@ -114,71 +111,4 @@ func (x *Executor) sendRecords(a rgmanager.SendRecords, t *local.Task) rgmanager
 		}
 	}
 	return report
-}
-
-// notStarted is an error that occurred before libvirt was asked to start a VM.
-type notStarted struct{ error }
-
-func (notStarted) Is(target error) bool { return target == cluster.ErrUnstarted }
-
-// declined is the error for rgmanager.Done.Declined.
-type declined struct{ notStarted }
-
-// startVM restores a VM's state on this node from its record, and starts the VM.
-func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.Start, c *conf.Config) error {
-	abandoned := x.Health.AbandonedMedia(a.Service)
-	switch r := a.Record; {
-	case len(abandoned) > 0 && !a.MayEject:
-		return notStarted{fmt.Errorf("the storage of %s hangs or fails", abandoned[0])}
-	case r.Problem != "" && r.Holder == a.On:
-		record := x.keeper(c).StorageOnly(svc)
-		record.Ejected = abandoned
-		return x.Hypervisor.StartFrom(ctx, svc, record)
-	case r.Problem != "":
-		return notStarted{fmt.Errorf("the VM record is stale (%s: %s); start the VM on that node, or accept the record with 'cmand record restore %s current'",
-			c.NodeName(r.Holder), r.Problem, a.Service)}
-	}
-	limited, cancel := context.WithTimeoutCause(ctx, installTime, fmt.Errorf("libvirt or the disk did not respond within %v", installTime))
-	defer cancel()
-	record, err := wait.Call(limited, func(ctx context.Context) (vmrecord.Record, error) {
-		keeper := x.keeper(c)
-		keeper.Unwatched = a.Record.Unwatched
-		return keeper.Prepare(ctx, svc, a.Record.Version, a.Definition)
-	})
-	if err != nil {
-		return notStarted{fmt.Errorf("cannot start VM %q: %w", svc.Name, err)}
-	}
-	if err := record.CheckEdits(a.Service); err != nil && a.Enables {
-		return declined{notStarted{err}}
-	}
-	record = record.WithoutSlices()
-	record.Ejected = abandoned
-	err = x.Hypervisor.StartFrom(ctx, svc, record)
-	if a.MayEject && errors.Is(err, cluster.ErrHasMedium) {
-		if deleted := x.deletedMedia(ctx, a); len(deleted) > len(abandoned) {
-			record.Ejected = deleted
-			err = x.Hypervisor.StartFrom(ctx, svc, record)
-		}
-	}
-	if err != nil && ctx.Err() == nil {
-		if err := inTime(ctx, filesTime, func(context.Context) error { return x.keeper(c).NoteInstalled(svc, record, a.Record.Version) }); err != nil {
-			x.Warn("the failed start may leave a definition in libvirt", "service", a.Service, "err", err)
-		}
-		return record.ExplainStart(a.Service, err)
-	}
-	if err == nil && x.guard != nil {
-		x.guard.noteDisks(ctx, a.Service, record)
-	}
-	return err
-}
-
-// deletedMedia returns the CD images that a VM may start without, and that this node finds to be deleted. It is called
-// after a failed start, so that libvirt's hooks and storage pools have had their chance.
-func (x *Executor) deletedMedia(ctx context.Context, a rgmanager.Start) (images []string) {
-	for _, p := range x.Health.CheckNow(ctx, a.Service, cluster.NodeIDs{a.On}, "")[a.On].Problems {
-		if p.Need.Kind == cluster.NeedMedium && p.Affects(a.Service) {
-			images = append(images, p.Need.Name)
-		}
-	}
-	return images
 }

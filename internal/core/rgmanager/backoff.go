@@ -160,6 +160,15 @@ func (m *Manager) backoffElapsed(s *service, expired purpose) {
 // Resuming reports whether a VM has been resumed more than once since it last worked for resumeTime.
 func (m *Manager) Resuming(name string) bool { return m.Services[name].Backoff.Attempts > 1 }
 
+// resumeAdvice names the ways out for a VM that is Resuming.
+func resumeAdvice(s *service) string {
+	advice := "if it keeps pausing although its storage works, run 'clusvcadm -R " + cluster.ShellWord(s.name) + "'"
+	if s.Impairment.Fault == cluster.FaultFull {
+		return advice
+	}
+	return advice + "; for a bad block, first give the disk error_policy='report', so that the guest gets the error"
+}
+
 // restartNow continues a recovery after the policy has chosen between restarting in place and relocating.
 // From the second consecutive crash on, the VM first stays stopped for the back-off delay.
 func (m *Manager) restartNow(s *service) {

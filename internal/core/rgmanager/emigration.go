@@ -7,7 +7,8 @@ import (
 
 // A VM has emigrated if another tool has migrated it off its node, and no member runs it. It may run on a host outside
 // the cluster, which neither a search nor fencing reaches. It therefore stays stopped until it returns, or until an
-// administrator disables and enables it.
+// administrator disables and enables it. The same holds for a VM that comes back into cluster.conf, and that no member has
+// defined any more.
 
 // emigration is the state of such a VM. It is part of the Intent, and survives a cold start.
 type emigration string
@@ -21,6 +22,7 @@ var whyEmigrated = reason.Define("emigrated", "it was migrated away outside clus
 	"migrate it back, or make sure that it is off and run 'clusvcadm -d {0}' and 'clusvcadm -e {0}'")
 
 func (m *Manager) setEmigration(s *service, e emigration) {
+	m.setReturned(s, false)
 	if s.Emigration != e {
 		s.Emigration = e
 		m.intentChanged()
@@ -31,6 +33,9 @@ func (m *Manager) setEmigration(s *service, e emigration) {
 func (m *Manager) noteOutsiders(s *service, id cluster.NodeID, seen FindResult) {
 	j := s.Job
 	j.Emigrated = j.Emigrated || seen.Emigrated && m.holder(s.name) == id
+	if seen.Undefined && m.hasReturned(s) {
+		j.Undefined = j.Undefined.With(id)
+	}
 	if seen.DiskUser != "" {
 		j.DiskUser = seen.DiskUser + " on " + m.nodeName(id)
 	}
@@ -39,12 +44,27 @@ func (m *Manager) noteOutsiders(s *service, id cluster.NodeID, seen FindResult) 
 
 // concludeEmigration is called when all nodes have answered a search.
 func (m *Manager) concludeEmigration(s *service) {
-	switch j := s.Job; {
+	j := s.Job
+	undefined := len(j.Undefined) > 0 && all(m.answering(), func(id cluster.NodeID) bool { return j.Undefined.Has(id) || j.Unknown.Has(id) })
+	switch {
 	case len(j.RunningOn) > 0:
 		m.setEmigration(s, "")
-	case j.Emigrated && s.Emigration == "":
+	case (j.Emigrated || undefined) && s.Emigration == "":
 		m.setEmigration(s, emigrated)
 		m.note(0, "err", "%s is not started: %s", s.name, reason.New(whyEmigrated, s.name))
+	}
+}
+
+// hasReturned reports whether a VM has a record from before its time outside cluster.conf, and has not run since.
+func (m *Manager) hasReturned(s *service) bool {
+	_, marked := m.Unwatched[s.name]
+	return m.protocol >= featureReturnedVMs && (s.Returned || marked)
+}
+
+func (m *Manager) setReturned(s *service, returned bool) {
+	if s.Returned != returned && m.protocol >= featureReturnedVMs {
+		s.Returned = returned
+		m.intentChanged()
 	}
 }
 

@@ -107,8 +107,7 @@ type job struct {
 	// service, and Unknown those that could not tell whether they run it. All three are only used in the
 	// phases finding and settling. A job of kind look does not ask the nodes with which RunningOn begins.
 	Awaiting, RunningOn, Unknown cluster.NodeIDs
-	// Rounds counts how often the source and target of a migration were queried. It is only used in the phase
-	// settling.
+	// Rounds counts how often the source and target of a migration were queried, or a search was repeated for a record.
 	Rounds int
 	// Suspect is set if Node may have been running the service before the Start, because the preceding Find
 	// could not rule that out. It is only used in the phase starting.
@@ -119,6 +118,9 @@ type job struct {
 	// Emigrated and DiskUser summarize those fields of the answers in the phase finding. See FindResult.
 	Emigrated bool   `json:",omitempty"`
 	DiskUser  string `json:",omitempty"`
+	// Undefined lists the nodes that have answered FindResult.Undefined, and Generation is that of the VM's record when they were asked.
+	Undefined  cluster.NodeIDs `json:",omitempty" since:"20"`
+	Generation uint64          `json:",omitempty" since:"20"`
 	// Saved summarizes FindResult.Saved.
 	Saved savedImage `json:",omitzero"`
 	// DeviceUsers holds FindResult.DeviceUses by node, in the phase finding.

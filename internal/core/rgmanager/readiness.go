@@ -50,6 +50,8 @@ func (m *Manager) defect(s *service, from, to cluster.NodeID) (cluster.RiskKind,
 		return cluster.RiskUnshared, on(to, isUnshared)
 	case m.hasProblem(s, to, isLostUplink):
 		return cluster.RiskNetwork, on(to, isLostUplink)
+	case m.hasProblem(s, to, func(p *cluster.Problem) bool { return p.Cause == cluster.CauseLeftOut }):
+		return cluster.RiskLeftOut, on(to, isDeletedMedium)
 	case m.hasProblem(s, to, isDeletedMedium):
 		return cluster.RiskMedium, on(to, isDeletedMedium)
 	case s.Trials.Failures[to] != "":

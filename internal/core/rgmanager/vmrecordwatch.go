@@ -129,6 +129,7 @@ func (m *Manager) markWiped(id cluster.NodeID, stored map[string]cluster.RecordV
 func (m *Manager) markWatched(name string) {
 	if _, marked := m.Unwatched[name]; marked {
 		delete(m.Unwatched, name)
+		m.setReturned(m.Services[name], true)
 		m.intentChanged()
 	}
 }

@@ -43,6 +43,9 @@ type Image struct {
 	Device blockdev.ID `json:",omitempty"`
 	// Guarded is set if the VM must not run on another device than that.
 	Guarded bool `json:",omitempty"`
+	// RanOn is set for a backing file of the VM's last run. Fingerprint is that of the record, if it has one.
+	RanOn       bool   `json:",omitempty"`
+	Fingerprint string `json:",omitempty"`
 }
 
 // Of describes a domain. `resolve` returns the path behind a link or a pool volume.

@@ -116,6 +116,8 @@ func (t *Tracker) read(ctx context.Context, c *conf.Config, svc *conf.Service) V
 		image := &vm.Images[i]
 		place := record.Storage[image.Names[0]]
 		image.LastRun, image.Local = i >= next, place.Kind == vmrecord.LocalStorage
+		image.RanOn = slices.ContainsFunc(record.Disks, func(d vmrecord.Disk) bool { return slices.Contains(d.Backing, image.Names[0]) })
+		image.Fingerprint = record.Chains.Backing[image.Names[0]]
 		image.Away = image.Variables && stored.Version.Holder != t.Node
 		if image.Guarded = place.Device != "" && !image.Local; image.Guarded || vm.Elsewhere {
 			image.Device = place.Device
@@ -182,4 +184,21 @@ func (t *Tracker) UserAmong(ctx context.Context, c *conf.Config, svc *conf.Servi
 		return guests[i].Name
 	}
 	return ""
+}
+
+// Detached returns a VM with only one disk, given as a <disk> element, that its guest has lost. It also names another VM that has
+// that disk now: a managed one in any state, or another guest of this node.
+func (t *Tracker) Detached(ctx context.Context, c *conf.Config, service, element string) (vm VM, user string) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	vm = t.Of(ctx, c, service).Only(func(Image) bool { return false })
+	disk, _ := domxml.ParseDisk(element) // an invalid one has no image
+	vm.add(disk, func(image string) string { return t.resolve(ctx, image) })
+	conflicts := vm.Conflicts()
+	for _, other := range append(t.All(ctx, c, Cached), t.Unmanaged(ctx, c)...) {
+		if other.Service != service && conflicts(other) {
+			return vm, cmp.Or(other.Service, other.Name)
+		}
+	}
+	return vm, ""
 }

@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -62,8 +61,8 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 	if local.Chains, local.Unexamined = last.chains, err != nil; local.Unexamined { // an old fingerprint would refuse the guest's own commit
 		files := qemuproc.OpenFiles(guest.qemu)
 		local.Chains.Backing = maps.Clone(last.chains.Backing)
-		maps.DeleteFunc(local.Chains.Backing, func(path, _ string) bool {
-			return vmrecord.Merged(path, last.disks, guest.disks) || inCommit(path, guest.disks, files.Writes)
+		maps.DeleteFunc(local.Chains.Backing, func(path, fingerprint string) bool {
+			return fingerprint != base.Chains.Backing[path] || vmrecord.Merged(path, base.Disks, guest.disks) || inCommit(path, guest.disks, files.Writes)
 		})
 	}
 }
@@ -111,7 +110,7 @@ func (h *Host) CheckChains(ctx context.Context, domain domxml.Domain, recorded v
 	})
 	for _, d := range domain.Disks {
 		switch err := check.Disk(d); {
-		case errors.As(err, new(vmrecord.NewerOverlay)), errors.As(err, new(vmrecord.OtherBacking)):
+		case vmrecord.IsChainRefusal(err):
 			return fmt.Errorf("%w; %s", err, vmrecord.Remedy("vm:"+domain.Name, err))
 		case err != nil:
 			return err

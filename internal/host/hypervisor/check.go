@@ -35,8 +35,8 @@ var stopReasons = map[string]string{
 // Check returns the health of the VM of svc (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). The VM
 // counts as running while libvirt reports it as running, idle, "no state" or paused for any reason, because a
 // QEMU then exists and has the disks open. The VM counts as not running if it is shut off, unknown to libvirt,
-// crashed (even if its QEMU was preserved), suspended by its guest, or still "in shutdown" after
-// svc.VM.StatusTimeout.
+// crashed (even if its QEMU was preserved), or still "in shutdown" after svc.VM.StatusTimeout. Check wakes a guest
+// that has suspended itself.
 //
 // If `deep` is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused
 // on purpose. Health.Fault is set for a suspended guest, an unintentional pause, and a QEMU exit that libvirtd has not
@@ -67,6 +67,8 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	case !m.Running:
 		return h.stoppedHealth(svc.Name, m), nil
 	case m.State == "running" || m.State == "idle" || m.State == "no state" || m.State == "paused":
+	case m.State == asleep:
+		return cluster.Health{OK: true}, h.wake(ctx, at, svc.Name)
 	default:
 		return cluster.Health{Detail: m.State + ", " + m.Reason + ": the QEMU process still exists"}, nil
 	}

@@ -29,6 +29,7 @@ type source struct {
 	modified  int64  // its modification time, in milliseconds since the Unix epoch
 	record    vmrecord.Record
 	devices   map[string]string // device paths that replace storage pool volumes, by image name (Host.bypassPools)
+	direct    map[string]bool   // see domxml.PauseOnErrors
 }
 
 // fromFile reads a definition from a file. The result has no XML if the file does not exist.

@@ -3,15 +3,51 @@ package hypervisor
 import (
 	"context"
 	"errors"
+	"maps"
+	"os"
 	"slices"
 
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/mounts"
 )
 
 // libvirt cannot change the error policy of a running guest, so each new QEMU gets domxml.PauseOnErrors.
+
+// directIO returns the second argument of domxml.PauseOnErrors for a definition. Storage that hangs tells nothing.
+func (h *Host) directIO(ctx context.Context, domain domxml.Domain) map[string]bool {
+	direct := map[string]bool{}
+	for _, d := range domain.Disks {
+		if !d.Writable() || d.Source.File+d.Source.Volume == "" {
+			continue
+		}
+		ctx, cancel := withLimit(ctx, h.limits.storage/2)
+		found, _ := onStorage(ctx, h, "cache of "+d.Image(), func() (found struct{ possible, known bool }, _ error) {
+			found.possible, found.known = readiness.DirectIO(d)
+			return found, nil
+		})
+		if cancel(); found.known {
+			direct[d.Image()] = found.possible
+		}
+	}
+	return direct
+}
+
+// keepNFSLocks lets this host's NFSv4 client take the locks on a guest's images again after its lease has expired. Linux
+// would otherwise fail all requests of that guest for good. No other node can have run the guest meanwhile.
+func keepNFSLocks(live *domxml.Domain) {
+	if setting, _ := os.ReadFile(mounts.RecoverLocks); string(setting) != "N\n" { // the file is missing without NFS
+		return
+	}
+	table, _ := mounts.Active("") // /proc is always there
+	if slices.ContainsFunc(live.Images(), func(d domxml.Disk) bool { return table.Of(diskuse.Resolve(d.Image())).Type == "nfs4" }) {
+		_ = os.WriteFile(mounts.RecoverLocks, []byte("Y"), 0) // the alarm of a guest that cannot resume names the way out
+	}
+}
 
 // pauseOnErrorsThere makes a migration apply the default error policy, because an adopted guest may not restart for years.
 // libvirt then no longer sends the guest's own XML, so the guard refuses the switchover if a disk has changed before
@@ -28,12 +64,14 @@ func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM,
 		}
 		return texts, err
 	})
-	pausing := domxml.PauseOnErrors(texts.live)
+	domain, _ := domxml.Parse(texts.live) // it is empty after an error
+	direct := h.directIO(ctx, domain)
+	pausing := forNewQEMU(ctx, texts.live, direct)
 	if err != nil || pausing == texts.live {
 		return err
 	}
 	p.DestXMLSet, p.DestXML = true, pausing
-	p.PersistXMLSet, p.PersistXML = m.Defined, domxml.PauseOnErrors(texts.next)
+	p.PersistXMLSet, p.PersistXML = m.Defined, storedPolicy(texts.next, direct)
 	g.conditions = append(g.conditions, condition{subject: "the disks", decisive: true, check: func(ctx context.Context) error {
 		live, err := h.liveDefinition(ctx, here, m.Name)
 		if err == nil && !slices.Equal(domxml.DisksOf(live), domxml.DisksOf(before)) {
@@ -46,8 +84,8 @@ func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM,
 
 // keepErrorPolicy stores the default error policy in the definition, so that a start by another program has it too. After a
 // failed start, that change would pass for an administrator's edit.
-func (h *Host) keepErrorPolicy(l *link, name, definition string) {
-	if pausing := domxml.PauseOnErrors(definition); pausing != definition {
+func (h *Host) keepErrorPolicy(l *link, name string, from source) {
+	if pausing := storedPolicy(from.xml, from.direct); pausing != from.xml {
 		d, err := define(l, name, source{xml: pausing})
 		if err != nil {
 			h.note(name, "cannot add error_policy to the definition: "+err.Error())
@@ -55,4 +93,11 @@ func (h *Host) keepErrorPolicy(l *link, name, definition string) {
 		}
 		d.Free()
 	}
+}
+
+// storedPolicy is domxml.PauseOnErrors for a persistent definition, which keeps a cache mode that it names.
+func storedPolicy(definition string, direct map[string]bool) string {
+	direct = maps.Clone(direct)
+	maps.DeleteFunc(direct, func(_ string, possible bool) bool { return !possible })
+	return domxml.PauseOnErrors(definition, direct)
 }

@@ -116,6 +116,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, err
 	}
+	h.refreshVolumes(ctx, remoteShell(t.ssh), m.Name, imagesOf(checked.live))
 	unshare, err := h.shareVolumes(ctx, here, t.ssh, m.Name)
 	defer func() { unshare(after, t.arrived) }()
 	if err != nil {

@@ -45,6 +45,11 @@ func (e *MigrateError) Error() string {
 
 func (e *MigrateError) Unwrap() error { return e.Err }
 
+// Is makes the error match cluster.ErrDisplay if that has kept the guest here.
+func (e *MigrateError) Is(target error) bool {
+	return target == cluster.ErrDisplay && e.Outcome == StillHere && displayFailure.MatchString(e.Err.Error())
+}
+
 // observation is the state of the VM as reported by one host. err is set if the query failed.
 type observation struct {
 	cluster.VM

@@ -119,3 +119,15 @@ func (h *Host) Resume(ctx context.Context, name string) error {
 	}
 	return nil
 }
+
+// asleep is the state of a guest that has suspended itself to RAM, as an idle desktop does.
+const asleep = "pmsuspended"
+
+// wake ends that state, in which no client reaches the guest.
+func (h *Host) wake(ctx context.Context, c *conn, name string) error {
+	err := act(ctx, c, h.limits.ask, name, func(d *libvirt.Domain) error { return d.PMWakeup(0) })
+	if err == nil {
+		h.note(name, "woke the guest, which had suspended itself to RAM")
+	}
+	return err
+}

@@ -149,7 +149,7 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 	}
 	h.nameVolumes(l, live, configured)
 	local.Disks = vmrecord.RunningDisks(live, configured, base.Disks)
-	local.Drives, local.Cards = base.Drives, live.Cards()
+	local.Drives, local.Cards, local.LeftOut = base.Drives, live.Cards(), live.LeftOut()
 	if file != "" || m.Defined { // otherwise the definition is that of the running guest
 		local.Drives = vmrecord.RunningDrives(live, configured, base.Drives)
 	}

@@ -126,7 +126,7 @@ func restore(ctx context.Context, l *link, name string, from source, saved time.
 	if err := os.Rename(file, taken); err != nil {
 		return err
 	}
-	if pausing := domxml.PauseOnErrors(text); pausing != text {
+	if pausing := forNewQEMU(ctx, text, from.direct); pausing != text {
 		return l.DomainRestoreFlags(taken, pausing, 0)
 	}
 	return l.DomainRestoreFlags(taken, "", 0)

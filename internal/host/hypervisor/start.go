@@ -60,7 +60,8 @@ func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.
 	}
 	if err != nil {
 		domain, _ := domxml.Parse(definition) // an invalid definition has no disks
-		return &StartError{VM: svc.Name, Begun: runs, Err: err, hasMedium: slices.ContainsFunc(domain.Disks, domain.Dispensable)}
+		hasMedium := slices.ContainsFunc(domain.Disks, domain.Dispensable) || len(record.TemporaryImages()) > 0
+		return &StartError{VM: svc.Name, Begun: runs, Err: err, hasMedium: hasMedium}
 	}
 	h.startNotes.Delete(svc.Name)
 	return nil
@@ -128,9 +129,11 @@ var qemuPreamble = regexp.MustCompile(`(?:internal error: (?:process exited whil
 
 func (e *StartError) Unwrap() error { return e.Err }
 
-// Is makes the error match cluster.ErrUnstarted, and cluster.ErrHasMedium where that applies, if nothing was started.
+// Is makes the error match cluster.ErrUnstarted if nothing was started. It then also matches cluster.ErrHasMedium and
+// cluster.ErrDisplay where they apply.
 func (e *StartError) Is(target error) bool {
-	return !e.Begun && (target == cluster.ErrUnstarted || target == cluster.ErrHasMedium && e.hasMedium)
+	display := target == cluster.ErrDisplay && displayFailure.MatchString(e.Err.Error())
+	return !e.Begun && (target == cluster.ErrUnstarted || target == cluster.ErrHasMedium && e.hasMedium || display)
 }
 
 // orDefault returns the configured timeout, or the given default if none is configured.
@@ -176,9 +179,6 @@ func (h *Host) start(ctx context.Context, svc conf.Service, from source, definit
 	domain := startedDomain(definition, record)
 	images := imagesIn(domain, record.Disks)
 	from.devices = h.bypassPools(ctx, own, images)
-	if len(from.devices)+len(record.Ejected) > 0 || domxml.PauseOnErrors(definition) != definition {
-		from.xml = definition // startXML edits the text
-	}
 	// A pool or network that fails to start is not an error yet, because a libvirt hook may supply what is
 	// missing.
 	inactive := cmp.Or(h.startPools(ctx, own, images), startNetworks(ctx, own, definition))
@@ -198,6 +198,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, from source, definit
 	if err := h.activateVolumes(ctx, svc, images); err != nil {
 		return false, err
 	}
+	h.RefreshVolumes(ctx, svc.Name, images)
 	findVolumes(ctx, own, images)
 	missing, err := h.checkNewestData(ctx, own, svc, images, from)
 	if err != nil {
@@ -208,6 +209,10 @@ func (h *Host) start(ctx context.Context, svc conf.Service, from source, definit
 	}
 	if err := h.PrepareDisks(ctx, domain, record); err != nil {
 		return false, err
+	}
+	from.direct = h.directIO(ctx, domain)
+	if len(from.devices)+len(record.Ejected)+len(record.LeftOut) > 0 || forNewQEMU(ctx, definition, from.direct) != definition {
+		from.xml = definition // startXML edits the text
 	}
 	if begun, err := h.launch(ctx, own, svc, from); err != nil {
 		return begun, err
@@ -277,7 +282,7 @@ func (h *Host) startable(ctx context.Context, own *conn, svc conf.Service, from 
 // create starts a domain that is not running.
 func (h *Host) create(ctx context.Context, l *link, name string, from source) error {
 	if from.transient {
-		text, err := h.startXML(l, name, from)
+		text, err := h.startXML(ctx, l, name, from)
 		if err != nil {
 			return err
 		}
@@ -295,7 +300,7 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 		}
 	}
 	// The domain is defined first, so that an administrator can edit it if startXML rejects its disks.
-	text, err := h.startXML(l, name, from)
+	text, err := h.startXML(ctx, l, name, from)
 	if err != nil {
 		return err
 	}
@@ -314,7 +319,7 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 	if err := createXML(ctx, l, text); err != nil {
 		return err
 	}
-	h.keepErrorPolicy(l, name, from.xml)
+	h.keepErrorPolicy(l, name, from)
 	return nil
 }
 

@@ -1,17 +1,20 @@
 package hypervisor
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 )
 
 // startXML returns the XML from which to create a domain, adjusted to the disks and other state that the
 // cluster has recorded for the VM. It returns "" if the persistent definition can be started as it is.
-func (h *Host) startXML(l *link, name string, from source) (string, error) {
+func (h *Host) startXML(ctx context.Context, l *link, name string, from source) (string, error) {
 	if from.xml == "" {
 		return "", nil
 	}
@@ -31,11 +34,12 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	domain.UseDevices(from.devices)
 	from.record.DropSlices(domain)
 	domain.Eject(from.record.Ejected)
+	domain.NoteLeftOut(from.record.LeftOut)
 	boundToUUID := from.transient && (domain.KeepTPM() || !from.record.Empty())
 	if boundToUUID && from.uuid == "" && from.record.UUID != "" {
 		domain.SetUUID(from.record.UUID)
 	}
-	switch text := domxml.PauseOnErrors(domain.String()); {
+	switch text := forNewQEMU(ctx, domain.String(), from.direct); {
 	case text != unedited:
 		return text, nil
 	case from.transient:
@@ -43,6 +47,21 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	}
 	return "", nil
 }
+
+// forNewQEMU returns the XML of a guest with the default error policy, and with the displays that the context asks for.
+func forNewQEMU(ctx context.Context, text string, direct map[string]bool) string {
+	if fallback := cluster.OrdersOf(ctx).Display; fallback != cluster.DefinedDisplay {
+		if domain, err := domxml.Open(text); err == nil { // libvirt reports the error
+			domain.FreeDisplays(fallback == cluster.LocalDisplay)
+			text = domain.String()
+		}
+	}
+	return domxml.PauseOnErrors(text, direct)
+}
+
+// displayFailure matches the errors of libvirt and QEMU about the port or the address of a display.
+var displayFailure = regexp.MustCompile(`Failed to reserve port|failed to initialize spice server|` +
+	`-vnc .*(Address already in use|Failed to find an available port|Cannot assign requested address|address resolution failed)`)
 
 // origin returns where an administrator edits the definition, for use in error messages.
 func (s source) origin(name string) string {

@@ -131,7 +131,7 @@ func acceptsShutdown(m cluster.VM) bool {
 	if m.State == "paused" {
 		return m.Suspended() || slices.Contains(briefPauses, m.Reason)
 	}
-	return m.State == "running" || m.State == "idle" || m.State == "in shutdown"
+	return m.State == "running" || m.State == "idle" || m.State == "in shutdown" || m.State == asleep
 }
 
 // shutdown asks the guest to power off. It waits until the VM has stopped, has entered a state in which it
@@ -166,6 +166,8 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 		case m.Forgotten():
 			err := h.shutDownForgotten(ctx, c, name, limit)
 			return err == nil, err
+		case m.State == asleep:
+			_ = h.wake(ctx, c, name) // the next round tries again
 		case !acceptsShutdown(m):
 			return false, fmt.Errorf("the VM's state changed to %s (%s) during the shutdown", m.State, m.Reason)
 		}

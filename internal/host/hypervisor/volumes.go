@@ -12,6 +12,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
@@ -129,6 +130,26 @@ func (h *Host) activateVolumes(ctx context.Context, svc conf.Service, images []d
 		known = len(images)
 	}
 	return nil
+}
+
+// RefreshVolumes precedes every start of a domain, also by another program.
+func (h *Host) RefreshVolumes(ctx context.Context, name string, images []domxml.Disk) {
+	h.refreshVolumes(ctx, h.volumes.shell, name, images)
+}
+
+// refreshVolumes has a node reload the volumes of a VM that no lock manager knows. A failure does not prove that they have moved.
+func (h *Host) refreshVolumes(ctx context.Context, on storage.Shell, name string, images []domxml.Disk) {
+	ctx, cancel := withLimit(ctx, h.limits.storage)
+	defer cancel()
+	var paths []string
+	for _, d := range images {
+		if d.Source.File == "" || storage.IsDevice(d.Source.File) { // the lookup of a file could hang
+			paths = append(paths, diskuse.Resolve(d.Image()))
+		}
+	}
+	if err := on.RefreshUnlocked(ctx, h.volumes.root, paths); err != nil {
+		h.noteOnce(name, err.Error())
+	}
 }
 
 // acquireVolumes takes the LVM locks that a running VM needs. The caller has locked vm. If `refresh` is true,

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"fangnetz/internal/sys/blockdev"
 )
 
 // Mode is the lock mode in which a volume is activated.
@@ -110,4 +112,21 @@ func (sh Shell) Acquire(ctx context.Context, v Volume, mode Mode, peers map[stri
 		}
 	}
 	return fmt.Errorf("%w%s", err, &refusals)
+}
+
+// RefreshUnlocked reloads those of some devices that are active volumes of a group without a lock manager. Such a volume is
+// active on every node, and only the node that has run pvmove or lvextend knows its new extents. The paths are those of
+// this node, and root is empty except in tests.
+func (sh Shell) RefreshUnlocked(ctx context.Context, root string, paths []string) (err error) {
+	for _, path := range paths {
+		d := blockdev.Named(root, path)
+		if !strings.HasPrefix(d.Attribute("dm/uuid"), "LVM-") || Locked(root, d) {
+			continue
+		}
+		name := d.Attribute("dm/name") // LVM allows no character that needs quoting
+		if _, failed := sh(ctx, fmt.Sprintf("%s[ ! -e /dev/mapper/%s ] || lvchange --refresh /dev/mapper/%[2]s", environment, name)); failed != nil {
+			err = errors.Join(err, fmt.Errorf("cannot refresh %s: %s", name, oneLine(failed)))
+		}
+	}
+	return err
 }

@@ -47,6 +47,8 @@ var (
 	causeNoFirmware     = cause{"no-firmware", "UEFI firmware is not installed"}
 	causeUnsupported    = cause{"unsupported", "the installed QEMU does not support the %s %s"}
 	causeNoHugePages    = cause{"no-huge-pages", "fewer than %d huge pages of %d KiB are free"}
+	causeDisplayPort    = cause{"display-port", "TCP port %s is in use, so the display would get an automatic port"}
+	causeDisplayAddress = cause{"display-address", "%s is not an address of the node, so the display would listen on 127.0.0.1"}
 	causeInUse          = cause{"in-use", "%s is in use"}
 
 	// Networks.
@@ -65,6 +67,7 @@ var (
 
 	// Storage.
 	causeNotMounted      = cause{"not-mounted", "%s is missing, because %s is not mounted"}
+	causeLeftOut         = cause{cluster.CauseLeftOut, "the node lacks the hot-plugged disk %s, which is in no definition"}
 	causeDeletedImage    = cause{"deleted-image", "drive %s holds the deleted image %s"}
 	causeNeedsPool       = cause{"needs-pool", "the VM was started outside the cluster, so it needs the logical pool %q, which would lock all its volumes; restart the VM"}
 	causeKeepsLocks      = cause{"keeps-locks", "%v"}
@@ -75,7 +78,7 @@ var (
 	causeSinglePath      = cause{"single-path", "%s"}
 	causeUnshareable     = cause{"unshareable", "%v"}
 	causeOtherCopy       = cause{"other-copy", "%v"}
-	causeLocalDisk       = cause{"local-disk", "a writable disk is on %s; after a failover the VM would find a different disk or none"}
+	causeLocalDisk       = cause{"local-disk", "a writable disk is on %s; after a failover the VM would find a different disk or none; if the guest only reads it, mark it <readonly/> and restart the VM"}
 	causeUnsafeMigration = cause{"unsafe-migration", "libvirt refuses to migrate a VM with a writable disk on %s; move the disk to shared storage"}
 	causeTransientDisk   = cause{"transient-disk", "disk %s is transient, so libvirt cannot migrate the VM"}
 	causeEndlessChain    = cause{"endless-chain", "the backing chain of %s is circular or longer than %d images"}

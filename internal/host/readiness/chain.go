@@ -30,7 +30,7 @@ type ChainCheck struct {
 	Search time.Duration
 }
 
-// Disk returns a vmrecord.OtherBacking or a vmrecord.NewerOverlay if a start on a disk would lose writes. Any other
+// Disk returns a vmrecord.OtherBacking, NewerOverlay or Template if a start on a disk would lose writes. Any other
 // error is that of Access.
 func (c ChainCheck) Disk(d domxml.Disk) error {
 	if c.Recorded.Accepted || !d.Durable() {
@@ -39,7 +39,32 @@ func (c ChainCheck) Disk(d domxml.Disk) error {
 	if err := c.backing(d); err != nil {
 		return err
 	}
+	var clone string
+	if err := c.Access(func() { clone = c.cloneOf(d) }); err != nil {
+		return err
+	}
+	if clone != "" {
+		return vmrecord.Template{Image: d.Image(), Clone: clone}
+	}
 	return c.newerOverlay(d)
+}
+
+// cloneOf returns a managed VM, in any state, that a write to a disk would ruin. A VM that has itself run on the disk keeps
+// it against a clone that has never run, or whose backing file it has already changed.
+func (c ChainCheck) cloneOf(d domxml.Disk) string {
+	_, ownRun := c.Recorded.Overlays[d.Image()]
+	conflicts := diskuse.Of(domxml.Domain{Disks: []domxml.Disk{d}}, diskuse.Resolve).Writing().Conflicts()
+	for _, vm := range c.Managed() {
+		for _, i := range vm.Images {
+			if !i.Backing || vm.Name == c.Domain.Name || !conflicts(vm.Only(func(o diskuse.Image) bool { return o.Names[0] == i.Names[0] })) {
+				continue
+			}
+			if !ownRun || i.RanOn && (i.Fingerprint == "" || i.Fingerprint == Fingerprint(i.Names[0])) {
+				return vm.Service
+			}
+		}
+	}
+	return ""
 }
 
 // backing returns an error if a backing file of a disk has changed below its overlay.

@@ -9,20 +9,16 @@ import (
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/mounts"
 )
 
 // missingMedium records the problem of a CD image that is not at its path. A VM record lists it as `name`. The image
 // counts as deleted unless its share is known to be missing.
 func (c *vmCheck) missingMedium(name, path string, r role) {
-	table, err := cached(c, "mounts", "", func() (mounts.Table, error) { return mounts.Active(c.Root) })
-	share := c.recordedStorage().MediumMount(name)
-	if m := table.Of(path); m.Type == "autofs" {
-		share = m.Point
-	}
-	mounted := table.Of(share)
+	share, err := c.missingShare(path, c.recordedStorage().MediumMount(name))
 	n := need(r.kind, path)
-	if late := share != "" && (mounted.Point != share || mounted.Type == "autofs"); late {
+	if share != "" {
 		c.add(n, r.missing, "mount "+quote(share)+" # or: "+c.ejectCommand(r.drive), causeNotMounted, path, share)
 		return
 	}
@@ -31,6 +27,35 @@ func (c *vmCheck) missingMedium(name, path string, r role) {
 	}
 	remedy := c.ejectCommand(r.drive) + " # on the VM's node; omit --live if the drive is empty or the VM is off"
 	c.add(n, r.missing, remedy, causeUnmet, r.kind+" "+path, Missing)
+}
+
+// missingShare returns the mount point of a missing file's share if that is not mounted. `recorded` is where the file was seen.
+func (c *vmCheck) missingShare(path, recorded string) (string, error) {
+	table, err := cached(c, "mounts", "", func() (mounts.Table, error) { return mounts.Active(c.Root) })
+	if m := table.Of(path); m.Type == "autofs" {
+		return m.Point, err
+	}
+	if mounted := table.Of(recorded); mounted.Point == recorded && mounted.Type != "autofs" {
+		return "", err
+	}
+	return recorded, err
+}
+
+// lacksTemporary reports whether this node does not have a disk that is in no definition, and if so records that. The name
+// may lead to another disk here. A share that is not mounted still prevents the start.
+func (c *vmCheck) lacksTemporary(name string, l storage.Location) bool {
+	recorded, share, err := c.recordedStorage(), "", error(nil)
+	if place := recorded[name]; place.Kind != vmrecord.LocalStorage {
+		share, err = c.missingShare(name, place.Mount)
+	}
+	found := recorded.Check(name, l.ImageStorage())
+	other := errors.As(found, new(vmrecord.LocalCopy)) || errors.As(found, new(vmrecord.OtherDevice))
+	if err != nil || share != "" || l.Unmounted != "" || !other && !errors.Is(lookupError(l.Err), Missing) {
+		return false
+	}
+	remedy := "virsh detach-disk " + quote(c.svc.Name) + " " + quote(name) + " --live # on the VM's node, when the guest is done with it"
+	c.add(cluster.Need{Kind: cluster.NeedMedium, Name: name}, cluster.Blocker, remedy, causeLeftOut, name)
+	return true
 }
 
 // brokenMedium reports whether the storage of a CD image hangs or fails, and if so records the problem. After

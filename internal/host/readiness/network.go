@@ -34,7 +34,7 @@ func (c *vmCheck) networks(ctx context.Context) {
 		if g.Listen.Network != "" {
 			c.network(ctx, g.Listen.Network)
 		} else {
-			c.listenAddress("console listen address", cmp.Or(g.Listen.Address, g.Address))
+			c.consoleAddress(cmp.Or(g.Listen.Address, g.Address))
 		}
 	}
 }

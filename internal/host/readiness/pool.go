@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
@@ -54,6 +56,9 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 		if err == nil || errors.Is(err, Missing) {
 			path, err = c.libvirt.VolumePath(ctx, pool, name, false)
 		}
+	}
+	if r.temporary && errors.Is(err, Missing) && c.lacksTemporary(d.Image(), storage.Location{Err: unix.ENOENT}) {
+		return ""
 	}
 	if r.drive != "" && errors.Is(err, Missing) {
 		c.missingMedium(d.Image(), def.Path+"/"+name, r)

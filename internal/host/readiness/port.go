@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -19,8 +20,16 @@ import (
 func (c *vmCheck) consolePort(ctx context.Context, v domxml.Value) {
 	automatic := v.Attr(".", "autoport") == "yes" && !strings.HasSuffix(v.Path, "@websocket")
 	onSocket := v.Attr(".", "socket") != "" || slices.Contains([]string{"socket", "none"}, v.Attr("listen", "type"))
-	if !automatic && !onSocket {
-		c.port(ctx, v, "tcp", "", v.Text)
+	if !automatic && !onSocket && c.portTaken(ctx, v, "tcp", netip.Addr{}, v.Text) {
+		c.add(need("TCP port", v.Text), cluster.Caution, "ss -lnp --tcp sport = "+v.Text, causeDisplayPort, v.Text)
+	}
+}
+
+// consoleAddress checks the address on which a display listens.
+func (c *vmCheck) consoleAddress(host string) {
+	ip, err := netip.ParseAddr(host)
+	if err == nil && errors.As(cachedError(c, "address", ip, func() error { return bindable(ip) }), new(Unmet)) {
+		c.add(need("console listen address", host), cluster.Caution, "virsh edit "+quote(c.svc.Name), causeDisplayAddress, host)
 	}
 }
 
@@ -51,14 +60,20 @@ func (c *vmCheck) forwardedPorts(ctx context.Context, v domxml.Value) {
 	}
 }
 
-// port checks that no other process listens on a port. It does not bind the port, because that could make
-// a concurrent start fail.
+// port checks that no other process listens on a port.
 func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, service string) {
-	address := c.listenAddress("listen address", host)
+	if c.portTaken(ctx, v, protocol, c.listenAddress("listen address", host), service) {
+		n := need(strings.ToUpper(protocol)+" port", service)
+		c.add(n, cluster.Blocker, "ss -lnp --"+protocol+" sport = "+service, causeInUse, describe(n))
+	}
+}
+
+// portTaken does not bind the port, because that could make a concurrent start fail.
+func (c *vmCheck) portTaken(ctx context.Context, v domxml.Value, protocol string, address netip.Addr, service string) bool {
 	port, err := strconv.ParseUint(service, 10, 16)
 	// Only a fixed TCP or UDP port is checked. For example, -1 makes libvirt select a free port.
 	if err != nil || port == 0 || protocol != "tcp" && protocol != "udp" {
-		return
+		return false
 	}
 	conflicts := func(l netip.AddrPort) bool {
 		anywhere := !address.IsValid() || address.IsUnspecified() || l.Addr().IsUnspecified()
@@ -67,10 +82,7 @@ func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, serv
 	earlier, _ := cached(c, "listeners", protocol, func() ([]netip.AddrPort, error) { return listeners(c.Root, protocol), nil })
 	// The listeners are read again because the cached list may include the VM's own QEMU, which may have
 	// exited since.
-	if slices.ContainsFunc(earlier, conflicts) && !c.holds(ctx, v) && slices.ContainsFunc(listeners(c.Root, protocol), conflicts) {
-		n := need(strings.ToUpper(protocol)+" port", service)
-		c.add(n, cluster.Blocker, "ss -lnp --"+protocol+" sport = "+service, causeInUse, describe(n))
-	}
+	return slices.ContainsFunc(earlier, conflicts) && !c.holds(ctx, v) && slices.ContainsFunc(listeners(c.Root, protocol), conflicts)
 }
 
 // holds reports whether the VM may be running on this node with the port setting v in its live XML, in

@@ -119,6 +119,8 @@ type Node struct {
 	// Chains returns that part of the VM's record, and Managed the disks of all VMs. Both are nil if there are no VM records.
 	Chains  func(svc conf.Service) vmrecord.Chains
 	Managed func() []diskuse.VM
+	// Temporary is vmrecord.Record.TemporaryImages. It is nil if there are no VM records.
+	Temporary func(svc conf.Service) []string
 	// LastLibvirt returns the version of the libvirt that ran the VM last, or 0. It is nil if there are no VM records.
 	LastLibvirt func(svc conf.Service) uint32
 	// Rescans lets the check rescan a device that the VM has at a larger size.

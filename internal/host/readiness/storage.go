@@ -35,6 +35,7 @@ func (c *vmCheck) storage(ctx context.Context) {
 			// A migration needs the medium that is in the drive.
 			r.kind, r.drive, r.dispensable = string(cluster.NeedCD), d.Target.Dev, c.req.Live == "" && c.domain.Dispensable(d)
 		}
+		r.temporary = c.req.Live == "" && c.Temporary != nil && slices.Contains(c.Temporary(c.svc), d.Image())
 		if d.Transient {
 			c.add(need("transient disk", d.Target.Dev), cluster.MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()), causeTransientDisk, d.Target.Dev)
 		}
@@ -53,11 +54,12 @@ func (c *vmCheck) chain(ctx context.Context, d domxml.Disk, l storage.Location) 
 		})
 		return err
 	}}.Disk(d)
-	severity := cluster.Blocker
-	if errors.As(refusal, new(vmrecord.NewerOverlay)) {
-		severity = cluster.StartBlocker
-	} else if !errors.As(refusal, new(vmrecord.OtherBacking)) {
-		return // the probe reports a hang
+	if !vmrecord.IsChainRefusal(refusal) { // the probe reports a hang
+		return
+	}
+	severity := cluster.StartBlocker
+	if errors.As(refusal, new(vmrecord.OtherBacking)) {
+		severity = cluster.Blocker
 	}
 	remedy := "qemu-img info -U --backing-chain " + quote(d.Image()) + " # " + vmrecord.Remedy(quote(c.svc.FullName()), refusal)
 	c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: d.Image()}, severity, remedy, causeOtherCopy, refusal)
@@ -69,6 +71,7 @@ type role struct {
 	missing     cluster.Severity // severity if the image does not exist; empty if the image is optional
 	drive       string           // the target of a CD drive
 	dispensable bool             // the VM may start without the image if that has been deleted
+	temporary   bool             // the image is that of a disk in no definition
 }
 
 // severityOf returns the severity of a missing object with the given startupPolicy, or "" if it is
@@ -161,6 +164,9 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 	}
 	n := need(r.kind, cmp.Or(d.Path(), d.Source.Protocol))
 	c.watchSize(d.Path())
+	if r.temporary && c.lacksTemporary(name, l) {
+		return storage.Location{}
+	}
 	if c.isOldCopy(ctx, name, d, l) {
 		return l
 	}
@@ -182,7 +188,9 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role)
 		c.add(n, cluster.MigrationBlocker, "lvs", causeUnshareable, l.Unshareable)
 	}
 	if l.Local != "" && d.Durable() {
-		c.unshared(l.Local)
+		if !r.temporary { // the other nodes say that they lack it
+			c.unshared(l.Local)
+		}
 		c.unsafeMigration(d, l)
 	}
 	if servers := storage.Servers(d); len(servers) > 1 && !c.targetsOnly {

@@ -25,6 +25,7 @@ const (
 	EntryAnnounce      EntryKind = "announce"
 	EntryEject         EntryKind = "eject"
 	EntryReplaceDisk   EntryKind = "replace-disk"
+	EntryMoveDisplay   EntryKind = "move-display"
 	EntryGrowDisk      EntryKind = "grow-disk"
 	EntryLendDisk      EntryKind = "lend-disk"
 	EntryGuardOverride EntryKind = "guard-override"
@@ -73,7 +74,7 @@ var EntryKinds = map[Effect][]EntryKind{
 		EntryStart, EntryManualStart, EntryRecover, EntryLeave, EntryRemove, EntryAdopt, EntryDoubled},
 	MovesLive: {Migrate.Entry(), Drain.Entry(), Undrain.Entry(), Rebalance.Entry(), EntryFailback, EntryBalance},
 	Remarks: {Lock.Entry(), Unlock.Entry(), MaintenanceOn.Entry(), MaintenanceOff.Entry(),
-		EntryWait, EntryReady, EntryPostpone, EntryHold, EntryAnnounce, EntryEject, EntryReplaceDisk, EntryGrowDisk, EntryLendDisk,
+		EntryWait, EntryReady, EntryPostpone, EntryHold, EntryAnnounce, EntryEject, EntryReplaceDisk, EntryGrowDisk, EntryLendDisk, EntryMoveDisplay,
 		EntryHardStop, EntryGuardOverride, EntryRecord, EntryRestore, EntryConsoleOpen, EntryConsoleClose,
 		EntryFence, EntryUnfence, EntryEvict, EntryPowerOn,
 		EntryRebootRequest, EntryCancelReboot, EntryReboot, EntryRebootSkipped, EntryRebootCancelled,

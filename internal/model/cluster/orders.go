@@ -24,9 +24,24 @@ type Orders struct {
 	WithoutUplink bool
 	// Resumes starts a VM from its managed save image.
 	Resumes bool
+	// Display is how far the displays of a VM may depart from its definition.
+	Display DisplayStep
 	// Thorough makes the record of a VM wait for slow storage.
 	Thorough bool
 }
+
+// DisplayStep is a step in the search for displays that a node can offer. A display never keeps a guest down.
+type DisplayStep int
+
+// The steps, in their order.
+const (
+	DefinedDisplay   DisplayStep = iota
+	AutomaticDisplay             // libvirt chooses the ports
+	LocalDisplay                 // in addition, the displays listen only on the host itself
+)
+
+// ErrDisplay matches the error of a start or migration that has failed for the port or address of a display.
+var ErrDisplay = errors.New("the display is not available")
 
 type ordersKey struct{}
 
@@ -41,8 +56,8 @@ func OrdersOf(ctx context.Context) Orders {
 	return o
 }
 
-// ErrHasMedium matches the error of a start whose VM could do without one of its CD images.
-var ErrHasMedium = errors.New("the VM has a CD image")
+// ErrHasMedium matches the error of a start whose VM could do without one of its CD images or hot-plugged disks.
+var ErrHasMedium = errors.New("the VM has a CD image or a hot-plugged disk")
 
 // ErrLacking matches the error of a start that has lacked a device or a link, and can therefore succeed later without
 // a repair of the service.

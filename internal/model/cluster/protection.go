@@ -51,6 +51,7 @@ const (
 	RiskUnshared   RiskKind = "unshared"   // the VM has a local disk, so it restarts without its current data
 	RiskNetwork    RiskKind = "network"    // the VM restarts on a node that has lost an uplink
 	RiskMedium     RiskKind = "medium"     // the VM restarts with an empty CD drive
+	RiskLeftOut    RiskKind = "left-out"   // the VM restarts without a hot-plugged disk
 	RiskPlacement  RiskKind = "placement"  // no node is eligible and ready
 )
 
@@ -66,6 +67,8 @@ func (r Risk) String() string {
 		effect = "will restart without a network"
 	case RiskMedium:
 		effect = "will restart with an empty CD drive"
+	case RiskLeftOut:
+		effect = "will restart without a disk"
 	case RiskOvercommit:
 		effect = "will restart without enough memory"
 	}

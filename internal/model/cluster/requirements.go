@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Requirements is what a <service> needs of one node.
@@ -55,6 +56,12 @@ type ServiceDevice struct {
 	// Size is that of a shared device in bytes, or 0 if it is unknown.
 	Size int64 `json:",omitempty"`
 }
+
+// UnknownUser is how DeviceUse.By begins if no mount or process explains the use.
+const UnknownUser = "unmounted, but still used by the kernel"
+
+// Vague reports whether a use names nothing that an administrator could end, so that a message prefers another one.
+func (u DeviceUse) Vague() bool { return strings.HasPrefix(u.By, UnknownUser) }
 
 // DifferentDevices reports whether two identities are known to belong to different devices.
 func DifferentDevices(a, b string) bool { return a != b && a != "" && b != "" }

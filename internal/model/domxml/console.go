@@ -26,3 +26,20 @@ func VNCOf(definition string) (VNC, bool) {
 	}
 	return VNC{}, false
 }
+
+// FreeDisplays lets libvirt choose the ports of the displays. With `loopback`, they listen only on the host itself.
+func (d *Document) FreeDisplays(loopback bool) {
+	for _, display := range d.root.FindElements("devices/graphics") {
+		if display.RemoveAttr("port") != nil || display.SelectAttr("tlsPort") != nil {
+			display.RemoveAttr("tlsPort")
+			display.CreateAttr("autoport", "yes")
+		}
+		if display.SelectAttr("websocket") != nil {
+			display.CreateAttr("websocket", "-1")
+		}
+		if onSocket := display.FindElement("listen[@type='socket']") != nil || display.FindElement("listen[@type='none']") != nil; loopback && !onSocket {
+			removeChildren(display, "listen")
+			display.CreateAttr("listen", "127.0.0.1")
+		}
+	}
+}

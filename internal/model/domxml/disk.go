@@ -17,8 +17,7 @@ type Disk struct {
 	Format typed      `xml:"format"`      // format of a <backingStore>
 	Source Source     `xml:"source"`
 	Target struct {
-		Dev  string `xml:"dev,attr"`
-		Tray string `xml:"tray,attr"`
+		Dev string `xml:"dev,attr"`
 	} `xml:"target"`
 	Boot struct {
 		Order string `xml:"order,attr"`

@@ -41,7 +41,6 @@ type Domain struct {
 	OnReboot     string       `xml:"on_reboot"`
 	CPU          cpu          `xml:"cpu"`
 	ACPI         Present      `xml:"features>acpi"`
-	Sleep        switched     `xml:"pm>suspend-to-mem"`
 	HugePages    *hugePages   `xml:"memoryBacking>hugepages"`
 	MemorySource typed        `xml:"memoryBacking>source"`
 	Emulator     string       `xml:"devices>emulator"`
@@ -75,18 +74,11 @@ func (d *Domain) SeesHostCPU() bool {
 
 func (d *Domain) isX86() bool { return slices.Contains([]string{"", "x86_64", "i686"}, d.OS.Type.Arch) }
 
-// MaySleep reports whether the guest can suspend itself to RAM. QEMU offers that on x86 unless it is switched off.
-func (d *Domain) MaySleep() bool { return d.isX86() && bool(d.ACPI) && d.Sleep.Enabled != "no" }
-
 // LacksACPI reports whether no shutdown request can reach the guest. libvirt also uses a guest agent for that, and
 // only x86 needs ACPI for its power button.
 func (d *Domain) LacksACPI() bool {
 	needsACPI := d.isX86() && (d.Type == "kvm" || d.Type == "qemu")
 	return needsACPI && !bool(d.ACPI) && !d.HasAgentChannel()
-}
-
-type switched struct {
-	Enabled string `xml:"enabled,attr"`
 }
 
 // Secret refers to a libvirt secret by UUID, or by type and usage.

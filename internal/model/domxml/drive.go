@@ -2,7 +2,7 @@ package domxml
 
 import "github.com/beevik/etree"
 
-// NoMedium is the content of a drive that is empty, or whose tray is open.
+// NoMedium is the content of an empty drive. One whose tray the guest has opened keeps its medium, because a reset closes it.
 const NoMedium = "empty"
 
 // Content returns the image that the guest finds at a target, or NoMedium. It returns "" if there is no such drive.
@@ -10,7 +10,7 @@ func (d *Domain) Content(target string) string {
 	switch i := d.DiskIndex(target); {
 	case i < 0:
 		return ""
-	case d.Disks[i].Image() == "", d.Disks[i].Target.Tray == "open":
+	case d.Disks[i].Image() == "":
 		return NoMedium
 	default:
 		return d.Disks[i].Image()

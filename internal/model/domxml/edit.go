@@ -134,29 +134,34 @@ func (d *Document) reparse() { d.Domain, _ = Parse(d.String()) }
 // guest must see the errors of a disk that it shares, or whose SCSI commands it sends itself. Invalid XML is returned
 // unchanged.
 //
-// After one failed flush of the host's page cache, QEMU fails every later one, so the guest could never resume. A block
-// device without a cache mode therefore bypasses that cache. A file does not, because its file system may refuse that.
-func PauseOnErrors(definition string) string {
+// After one failed flush of the host's page cache, QEMU fails every later one, so the guest could never resume. A disk
+// without a cache mode therefore bypasses that cache. `direct` says for an image whether that is possible, if it is known.
+// A disk that cannot open with that mode does without it.
+func PauseOnErrors(definition string, direct map[string]bool) string {
 	d, err := Open(definition)
 	if err != nil || d.Type != "kvm" && d.Type != "qemu" {
 		return definition
 	}
+	unedited := d.String()
 	for i, disk := range d.Disks {
 		exempt := bool(disk.Shareable) || disk.Device == "lun" || disk.Image() == ""
 		if !disk.Writable() || exempt || cmp.Or(disk.Driver.ErrorPolicy, "stop") != "stop" {
 			continue
 		}
+		driver := child(d.disk(i), "driver")
 		isDevice := disk.Source.Dev != "" || strings.HasPrefix(disk.Source.Volume, "unit:")
-		bypassesCache := isDevice && disk.Driver.Cache == ""
-		if bypassesCache {
-			child(d.disk(i), "driver").CreateAttr("cache", "none")
+		switch possible, known := direct[disk.Image()]; {
+		case (isDevice || possible) && cmp.Or(disk.Driver.Cache, "default") == "default":
+			driver.CreateAttr("cache", "none")
+		case known && !possible && disk.Driver.Cache == "none":
+			driver.RemoveAttr("cache")
 		}
-		if bypassesCache || disk.Driver.ErrorPolicy == "" {
-			child(d.disk(i), "driver").CreateAttr("error_policy", "stop")
-			definition = d.String()
-		}
+		driver.CreateAttr("error_policy", "stop")
 	}
-	return definition
+	if d.String() == unedited {
+		return definition
+	}
+	return d.String()
 }
 
 func (d *Document) editWith(element string, edit func(*etree.Element)) error {

@@ -71,27 +71,33 @@ func TestPauseOnErrors(t *testing.T) {
 		"<disk type='vhostuser'><source type='unix' path='/s'/>":       "",
 	} {
 		before := "<domain type='kvm'><devices>" + disk + "</disk></devices></domain>"
-		after := PauseOnErrors(before)
+		after := PauseOnErrors(before, nil)
 		d, err := Parse(after)
-		if err != nil || d.Disks[0].Driver.ErrorPolicy != want || (want == "stop") == (after == before) || PauseOnErrors(after) != after {
+		if err != nil || d.Disks[0].Driver.ErrorPolicy != want || (want == "stop") == (after == before) || PauseOnErrors(after, nil) != after {
 			t.Errorf("%s becomes %s, %v; want the policy %q, and no other change", before, after, err, want)
 		}
 	}
 }
 
-func TestPausedDeviceBypassesTheCache(t *testing.T) {
+func TestPausedDiskBypassesTheCache(t *testing.T) {
 	const device = "<source dev='/dev/a'/>"
+	direct := map[string]bool{"/nfs/a": true, "/ram/a": false}
 	for disk, want := range map[string]string{
 		device: "none",
-		"<source pool='san' volume='unit:0:0:1'/>":   "none",
-		"<driver error_policy='stop'/>" + device:     "none",
-		"<driver error_policy='report'/>" + device:   "",
-		"<driver cache='writeback'/>" + device:       "writeback",
-		"<source file='/a'/>":                        "",
-		"<source pool='images' volume='web.qcow2'/>": "",
+		"<source pool='san' volume='unit:0:0:1'/>":         "none",
+		"<driver error_policy='stop'/>" + device:           "none",
+		"<driver error_policy='report'/>" + device:         "",
+		"<driver cache='writeback'/>" + device:             "writeback",
+		"<source file='/a'/>":                              "",
+		"<source file='/nfs/a'/>":                          "none",
+		"<driver cache='default'/><source file='/nfs/a'/>": "none",
+		"<source file='/ram/a'/>":                          "",
+		"<driver cache='none'/><source file='/ram/a'/>":    "",
+		"<driver cache='none'/><source file='/a'/>":        "none",
+		"<source pool='images' volume='web.qcow2'/>":       "",
 	} {
-		after := PauseOnErrors("<domain type='kvm'><devices><disk>" + disk + "</disk></devices></domain>")
-		if d, err := Parse(after); err != nil || d.Disks[0].Driver.Cache != want || PauseOnErrors(after) != after {
+		after := PauseOnErrors("<domain type='kvm'><devices><disk>"+disk+"</disk></devices></domain>", direct)
+		if d, err := Parse(after); err != nil || d.Disks[0].Driver.Cache != want || PauseOnErrors(after, direct) != after {
 			t.Errorf("%s becomes %s, %v; want the cache mode %q", disk, after, err, want)
 		}
 	}

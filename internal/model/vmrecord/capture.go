@@ -65,6 +65,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		}
 	}
 	wentBack := !local.Running && !role.OnlySource && k.Store.lost(name, role.Version) && !k.isInstalled(svc, local, role.Version)
+	completed, addsFirmware := stored.withFirmwareOf(local)
 	switch {
 	case role.Holder && !wentBack && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
 		located = k.learnStorage(ctx, svc, &local) && !local.awaitsWrites() && !local.Unexamined
@@ -78,11 +79,10 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	case role.Editable && k.edited(svc, local, base):
 		k.learnDevices(ctx, svc, &local.Record)
 		change, err = k.captureEdit(svc, local, base)
+	case role.Editable && addsFirmware:
+		change, err = base.amended(completed)
 	case role.Disabled && role.Editable && (role.HolderAbsent || wentBack) && stored.hasTemporaryDisks():
-		var payload []byte
-		if payload, err = stored.withoutTemporaryDisks().Encode(); err == nil {
-			change = &Change{Payload: payload, Modified: base.Version.Modified + 1, Edit: true, Partial: true}
-		}
+		change, err = base.amended(stored.withoutTemporaryDisks())
 	case role.Offered && !base.Version.IsZero():
 		err = k.offer(ctx, svc, local, base)
 	case awaitsResume: // removing the domain would delete its saved memory
@@ -99,6 +99,15 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		next = InNextRole
 	}
 	return change, next, err
+}
+
+// amended returns the change from a generation to a record that no node's libvirt has as a whole.
+func (c Copy) amended(r Record) (*Change, error) {
+	payload, err := r.Encode()
+	if err != nil {
+		return nil, err
+	}
+	return &Change{Payload: payload, Modified: c.Version.Modified + 1, Edit: true, Partial: true}, nil
 }
 
 // capture builds the next generation from libvirt's state on the node that runs the VM or ran it last. It

@@ -1,6 +1,7 @@
 package vmrecord
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -39,6 +40,18 @@ type OtherBacking struct{ Image, Backing string }
 
 func (e OtherBacking) Error() string {
 	return fmt.Sprintf("the backing file %s of disk %s is not the one that the VM last ran on", e.Backing, e.Image)
+}
+
+// Template is the error for a disk that is a backing file of another VM.
+type Template struct{ Image, Clone string }
+
+func (e Template) Error() string {
+	return fmt.Sprintf("disk %s is a backing file of %s, which a write would ruin", e.Image, e.Clone)
+}
+
+// IsChainRefusal reports whether an error is a NewerOverlay, an OtherBacking or a Template.
+func IsChainRefusal(err error) bool {
+	return errors.As(err, new(NewerOverlay)) || errors.As(err, new(OtherBacking)) || errors.As(err, new(Template))
 }
 
 // Merged reports whether a backing file has other neighbours than in the disks `before`. A commit writes to the file below the

@@ -31,6 +31,30 @@ type Disk struct {
 // temporary reports whether the disk is in no definition. Disabling the VM detaches it.
 func (d Disk) temporary() bool { return d.Hotplugged && !d.Defined }
 
+// TemporaryImages returns the images of the disks that are in no definition. A start leaves such a disk out if no node has it.
+func (r Record) TemporaryImages() (images []string) {
+	for _, d := range r.Disks {
+		if d.temporary() {
+			images = append(images, d.Source)
+		}
+	}
+	return images
+}
+
+// Without returns the record for a start that leaves out some CD images and temporary disks.
+func (r Record) Without(images []string) Record {
+	r.Ejected, r.LeftOut = nil, nil // the latter is from the last run
+	for _, image := range images {
+		if slices.Contains(r.TemporaryImages(), image) {
+			r.LeftOut = append(r.LeftOut, image)
+		} else {
+			r.Ejected = append(r.Ejected, image)
+		}
+	}
+	r.Disks = slices.DeleteFunc(slices.Clone(r.Disks), func(d Disk) bool { return slices.Contains(r.LeftOut, d.Source) })
+	return r
+}
+
 // Resolver maps the name of an image to a canonical one, so that a symbolic link or a pool volume
 // (domxml.VolumePrefix) compares equal to its file.
 type Resolver func(image string) string

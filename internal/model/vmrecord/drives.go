@@ -17,6 +17,8 @@ type Drive struct {
 	Changed bool `json:",omitempty"`
 	// XML is the <disk> element of a changed drive, unless that was detached.
 	XML string `json:",omitempty"`
+	// Outdated is set if the drive was detached while it had another image than the definition names.
+	Outdated bool `json:",omitempty"`
 }
 
 // RunningDrives compares the live XML of a domain with the definition for its next start. The `previous` result tells
@@ -39,6 +41,7 @@ func RunningDrives(live, configured *domxml.Document, previous []Drive) (drives 
 		default:
 			before := previous[seen]
 			d.Changed = d.Live != before.Live && !leftOut || before.Changed && d.Named == before.Named
+			d.Outdated = d.Changed && d.Live == "" && (before.Outdated || before.Live != "" && before.Live != d.Named)
 		}
 		if d.Changed && at >= 0 {
 			d.XML = live.DiskXML(at)
@@ -49,6 +52,18 @@ func RunningDrives(live, configured *domxml.Document, previous []Drive) (drives 
 }
 
 func (d Drive) changed() bool { return d.Changed }
+
+// Unplugged returns the defined drives that were detached only from the running guest. The guest itself can do that, so a start
+// tries to bring them back. Until then the record leaves them out, because they may have been deleted or given to another VM.
+func (r Record) Unplugged() []Drive {
+	return slices.DeleteFunc(slices.Clone(r.Drives), func(d Drive) bool { return !d.Changed || d.Live != "" || d.Outdated })
+}
+
+// WithDrive returns the record for a start that has the definition's drive at a target.
+func (r Record) WithDrive(target string) Record {
+	r.Drives = slices.DeleteFunc(slices.Clone(r.Drives), func(d Drive) bool { return d.Target == target })
+	return r
+}
 
 // applyDrives repeats the changes of the guest's drives in a definition, and describes them. A medium that was
 // inserted later never becomes the boot device, because it may be an installer.

@@ -38,7 +38,8 @@ func TestDrivesAtNextStart(t *testing.T) {
 		want       string
 	}{
 		"ejected":                    {[]string{"hdc=/a | hdc=/a", "hdc= | hdc=/a"}, "hdc=/a", "hdc="},
-		"ejected by the guest":       {[]string{"hdc=/a | hdc=/a", "hdc=/a,open | hdc=/a"}, "hdc=/a", "hdc="},
+		"opened by the guest":        {[]string{"hdc=/a | hdc=/a", "hdc=/a,open | hdc=/a"}, "hdc=/a", "hdc=/a"},
+		"opened, and ejected":        {[]string{"hdc=/a,open | hdc=/a", "hdc=,open | hdc=/a"}, "hdc=/a", "hdc="},
 		"ejected before an adoption": {[]string{"hdc= | hdc=/a"}, "hdc=/a", "hdc="},
 		"ejected, and recovered":     {[]string{"hdc=/a | hdc=/a", "hdc= | hdc=/a", "hdc= | hdc=/a"}, "hdc=/a", "hdc="},
 		"ejected, and inserted":      {[]string{"hdc= | hdc=/a", "hdc=/a | hdc=/a"}, "hdc=/a", "hdc=/a"},
@@ -76,6 +77,24 @@ func TestDrivesAtNextStart(t *testing.T) {
 		}
 		if got := strings.Join(drives, " "); got != tt.want || err != nil {
 			t.Errorf("%s: the VM starts with %s, %v; want %s", name, got, err, tt.want)
+		}
+	}
+}
+
+func TestUnplugged(t *testing.T) {
+	for history, want := range map[string]bool{
+		"vdb=/e | vdb=/e; | vdb=/e; | vdb=/e":      true,
+		"vdb=/e | vdb=/e; |":                       false,
+		"vdb=/e.snap | vdb=/e; | vdb=/e; | vdb=/e": false, // the definition lacks the later writes
+		"hdc=/a | hdc=/a; hdc= | hdc=/a":           false,
+	} {
+		var r Record
+		for step := range strings.SplitSeq(history, ";") {
+			live, configured, _ := strings.Cut(step, "|")
+			r.Drives = RunningDrives(withDrives(t, live), withDrives(t, configured), r.Drives)
+		}
+		if got := r.Unplugged(); len(got) == 1 != want || want && len(r.WithDrive("vdb").Drives) > 0 {
+			t.Errorf("after %s, the drives %+v return; want one: %v", history, got, want)
 		}
 	}
 }

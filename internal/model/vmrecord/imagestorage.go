@@ -88,7 +88,7 @@ func (e OtherDevice) Error() string {
 	return fmt.Sprintf("disk %s is another device (%s) than the VM's (%s)", e.Image, e.Found, e.Recorded)
 }
 
-// Remedy returns the advice for an error of StorageMap.Check, and for a NewerOverlay or OtherBacking.
+// Remedy returns the advice for an error of StorageMap.Check, and for those of IsChainRefusal.
 func Remedy(service string, err error) string {
 	switch {
 	case errors.As(err, new(OtherDevice)):
@@ -99,6 +99,8 @@ func Remedy(service string, err error) string {
 		return "start the node that ran the VM last, or name the snapshot in the definition, or, only to discard its writes, run: " + MovedCommand(service)
 	case errors.As(err, new(OtherBacking)):
 		return "put the former file back, or, only if this one has the same data, run: " + MovedCommand(service)
+	case errors.As(err, new(Template)):
+		return "give the VM a copy of that file, or, only if the other VM no longer needs it, run: " + MovedCommand(service)
 	case errors.As(err, new(LocalCopy)):
 		return "start the VM on that host, or, only if this copy is current, run here: " + MovedCommand(service)
 	case errors.As(err, new(OtherShare)):
@@ -139,6 +141,9 @@ func (k Keeper) learnStorage(ctx context.Context, svc conf.Service, local *Local
 		kept := local.devices()
 		for _, image := range media {
 			kept = append(kept, mediumPrefix+image)
+		}
+		for _, d := range local.Unplugged() {
+			kept = append(kept, d.Named)
 		}
 		maps.DeleteFunc(storage, func(image string, _ ImageStorage) bool {
 			uses := func(d Disk) bool { return d.Source == image || slices.Contains(d.Backing, image) }

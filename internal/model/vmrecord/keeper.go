@@ -79,6 +79,11 @@ func (k Keeper) Definition(svc *conf.Service) string {
 	return k.newest(svc).Definition
 }
 
+// NeedsDefinition reports whether a VM that is off has a definition in libvirt, unless somebody has removed that.
+func (k Keeper) NeedsDefinition(svc *conf.Service) bool {
+	return svc.VM.XMLFile == "" && svc.VM.Path == "" && !k.newest(svc).Transient
+}
+
 // newest returns the newest stored generation, or an empty Copy if that is unreadable.
 func (k Keeper) newest(svc *conf.Service) Copy {
 	c, err := k.Store.Newest(svc.FullName())

@@ -20,7 +20,7 @@ type Origin struct {
 type LocalCopy struct{ Image, Host string }
 
 func (e LocalCopy) Error() string {
-	return fmt.Sprintf("disk %s is a local copy, but the VM's disk is on %s", e.Image, e.Host)
+	return fmt.Sprintf("disk %s is a local copy, but the VM's disk is on %s (a disk that the guest only reads needs <readonly/>)", e.Image, e.Host)
 }
 
 func (o Origin) check(image string, found Origin) error {

@@ -67,6 +67,8 @@ type Record struct {
 	Unreadable bool `json:",omitempty"`
 	// Ejected lists the CD images that one start leaves out. It is not stored.
 	Ejected []string `json:"-"`
+	// LeftOut lists the temporary disks that the start of the last run has left out. Releases before 0.13 do not write it.
+	LeftOut []string `json:",omitempty"`
 	Metadata
 }
 

@@ -45,11 +45,8 @@ func (m Mount) Servers() []string {
 	return nil
 }
 
-// RecoverLocks holds Y if the NFS client takes a lock again after its lease has expired. RecoverLocksCommand sets that.
-const (
-	RecoverLocks        = "/sys/module/nfs/parameters/recover_lost_locks"
-	RecoverLocksCommand = "echo options nfs recover_lost_locks=1 >/etc/modprobe.d/nfs-locks.conf; echo 1 >" + RecoverLocks
-)
+// RecoverLocks holds Y if the NFS client takes a lock again after its lease has expired.
+const RecoverLocks = "/sys/module/nfs/parameters/recover_lost_locks"
 
 // Table lists mounts in the order of the file that they were read from.
 type Table []Mount

@@ -48,8 +48,9 @@ func TestMergedSnapshot(t *testing.T) {
 	shell(t, p.host1, "set -e; virsh blockcommit unseen hda --active --wait; virsh blockjob unseen hda --abort")
 	p.startUnit(t, p.host1)
 	p.awaitWhole(t)
+	time.Sleep(3 * time.Second) // the new cmand's first look
 	p.share.set(t, storageSlow, p.host1)
-	shell(t, p.host1, mergeOldest("slow")+"sleep 3")
+	shell(t, p.host1, mergeOldest("slow")+"sleep 8") // the record waits for the share, and a refresh may be under way
 
 	must(t, p.host1.PowerOff())
 	cut := time.Now()

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"fangnetz/internal/admin/setup"
-	"fangnetz/internal/sys/mounts"
 	"fangnetz/internal/testing/prereq"
 )
 
@@ -101,6 +100,7 @@ func (r *sanRig) sleep(d time.Duration) { time.Sleep(d * time.Duration(r.clock.s
 const pausingDriver = `<driver name='qemu' type='raw' cache='none' error_policy='stop'/>`
 
 // TestStorageSwitchNFS has a third host as the NAS. It drops the clients' locks, as a server may after their lease.
+// The hosts and the guest have their default settings.
 func TestStorageSwitchNFS(t *testing.T) {
 	prereq.Long(t)
 	p, nas := newNFSPair(t, inFile)
@@ -119,8 +119,8 @@ func newNFSPair(t *testing.T, source vmSource) (storagePair, *Host) {
 	}}
 	r.check(t, nas.WriteFile("/root/vm1.img", string(writerImage(t)), 0o644))
 	_, fstab := nfsGuide(t)
-	prepare := fmt.Sprintf("modprobe nfsv4; mkdir -p /srv/images; echo %s:/ /srv/images nfs %s >/etc/fstab; %s", nas.Address(Public), strings.Fields(fstab)[3], mounts.RecoverLocksCommand)
-	p.start(t, "/srv/images/witness", `<disk type="file">`+pausingDriver+`<source file="/srv/images/vm1.img"/>`, prepare, func() {
+	prepare := fmt.Sprintf("modprobe nfsv4; mkdir -p /srv/images; echo %s:/ /srv/images nfs %s >/etc/fstab", nas.Address(Public), strings.Fields(fstab)[3])
+	p.start(t, "/srv/images/witness", `<disk type="file"><driver name="qemu" type="raw"/><source file="/srv/images/vm1.img"/>`, prepare, func() {
 		r.await(t, r.host1, "clustat --json | grep '/srv/images is not mounted'")
 		r.sh(t, nas, fmt.Sprintf(nfsServer, "rw,sync,no_root_squash", 90))
 		r.sh(t, nas, "mkdir /nas; mount -t nfs -o vers=4.2 127.0.0.1:/ /nas; truncate -s 1M /nas/witness; echo y | mkqdisk -l pair -c /nas/witness; umount /nas")
