@@ -59,10 +59,11 @@ func (c *command) ask(ctx context.Context, q options) int {
 		fmt.Fprintln(c.stdout, "Could not connect to resource group manager")
 		return 1
 	}
-	end := func() {}
+	follow := c.followStop
 	if q.verb == cluster.Migrate {
-		end = c.follow(ctx, text, q.service)
+		follow = c.follow
 	}
+	end := follow(ctx, text, q.service)
 	answer, err := c.client.Act(ctx, a)
 	end()
 	if err != nil {

@@ -63,6 +63,9 @@ func (d *Daemon) followAlarms(ctx context.Context) {
 				d.alarms = now
 				d.statusChanged()
 			}
+			if slices.ContainsFunc(st.Services, cluster.Service.StopsSlowly) { // no event begins that incident
+				d.statusChanged()
+			}
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,51 @@ func TestLongStop(t *testing.T) {
 					}
 				default:
 				}
+			})
+		})
+	}
+}
+
+// followIncident watches the status of a node. The returned function gives the latest incident of vm:a.
+func followIncident(t *testing.T, n *daemontest.Node) func() string {
+	var latest atomic.Value
+	latest.Store("")
+	go n.Watch(t.Context(), func(ev wire.Event) error {
+		text := ""
+		if i := ev.Status.Service("vm:a").Incident; i != nil {
+			text = i.Describe("vm:a")
+		}
+		latest.Store(text)
+		return nil
+	})
+	return func() string { return latest.Load().(string) }
+}
+
+func TestLongStopIsExplained(t *testing.T) {
+	for _, verb := range []cluster.Verb{cluster.Disable, cluster.Stop, cluster.Restart, cluster.Relocate} {
+		t.Run(string(verb), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startUpdating(t, "")
+				defer c.Close()
+				incidents := []func() string{followIncident(t, c.Node(1)), followIncident(t, c.Node(3))}
+				want := func(when, text string) {
+					t.Helper()
+					for _, incident := range incidents {
+						if got := incident(); got != text {
+							t.Errorf("%s, the incident is %q; want %q", when, got, text)
+						}
+					}
+				}
+				limit := cluster.Clock(time.Now().Add(30 * time.Minute).Unix())
+				go c.Node(2).Act(t.Context(), wire.Action{Verb: verb, Service: "vm:a"})
+				c.Pass(2 * time.Minute)
+				want("within the timeout", "")
+				c.Pass(20 * time.Second)
+				want("after the timeout", "vm:a is stopping: the guest has not shut down within 120 s; the stop waits while the guest writes to its disks, "+
+					"at most until about "+limit+"; clusvcadm --force-off vm:a ends the wait, but switches the guest off hard and disables it")
+				act(t, c, 3, wire.Action{Verb: cluster.ForceOff, Service: "vm:a"}, cluster.Success)
+				c.Pass(time.Second)
+				want("after the power-off", "")
 			})
 		})
 	}

@@ -112,6 +112,8 @@ type job struct {
 	// Suspect is set if Node may have been running the service before the Start, because the preceding Find
 	// could not rule that out. It is only used in the phase starting.
 	Suspect bool `json:",omitempty"`
+	// StopSent is when the node got the latest Stop. It is only used in the phase stopping.
+	StopSent Time `json:",omitempty" since:"20"`
 	// AlreadyReported is set if the service runs on several nodes, and exactly these nodes were reported
 	// before. It is only used in a job of kind look.
 	AlreadyReported bool `json:",omitempty"`
@@ -291,6 +293,9 @@ func (m *Manager) stopNow(s *service) {
 // sendStop sends the Stop of a job, for the first time or after a restart of the node's cmand.
 func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
+	if m.protocol >= featureStopTimes {
+		j.StopSent = m.Now
+	}
 	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
 	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j),
 		IfIdle: m.yieldsToBusy(s, j), IfHung: j.Hung, Forced: j.Forced, Requested: m.requested(j), EndsUsers: j.repeatsStop(),

@@ -45,7 +45,7 @@ type limits struct {
 var defaultLimits = limits{ask: 10 * time.Second, storage: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
 	again: 500 * time.Millisecond, button: 10 * time.Second, destroy: 60 * time.Second, job: 250 * time.Millisecond,
 	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond,
-	login: 2 * time.Second, start: 300 * time.Second, perGiB: time.Second, writing: 30 * time.Minute}
+	login: 2 * time.Second, start: 300 * time.Second, perGiB: time.Second, writing: cluster.LongestShutdown}
 
 // forMemory returns the time by which a start or an exit of QEMU may grow with the guest's memory.
 func (l limits) forMemory(size cluster.MiB) time.Duration { return time.Duration(size>>10) * l.perGiB }

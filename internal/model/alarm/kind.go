@@ -25,6 +25,7 @@ const (
 	ServiceFailed   Code = "service_failed"
 	ServiceImpaired Code = "service_impaired"
 	ServiceDegraded Code = "service_degraded"
+	ServiceStopping Code = "service_stopping"
 	GuestNotReady   Code = "guest_not_ready"
 	GuestAgent      Code = "guest_agent"
 	GuestUnmanaged  Code = "guest_unmanaged"
@@ -113,6 +114,7 @@ var Kinds = []Kind{
 	{ServiceFailed, Critical, IncidentDelay, lasting, "Stop its remaining resources on its last node. Then disable the service, and enable it again.", "", ofService},
 	{ServiceImpaired, Critical, IncidentDelay, lasting, "Repair the storage, the network or the guest. A VM that an I/O error has paused is then resumed.", "", ofService},
 	{ServiceDegraded, Warning, IncidentDelay, lasting, "Fix the cause. Restart a failed resource with Repair (clusvcadm -c).", "", ofService},
+	{ServiceStopping, Warning, IncidentDelay, lasting, "Look at its console. Let a guest finish its updates. If it ignores the power button, shut it down from inside.", "", ofService},
 	{GuestNotReady, Warning, defectDelay, lasting, "Look at its console, and at the result of the check in the log of its node. If the guest is only slow, raise ready_timeout.", "journalctl -u cmand -g 'not ready yet'", ofService},
 	{GuestAgent, Warning, bootDelay, transient, "Look at its console, and start qemu-guest-agent in the guest.", "", ofService},
 	{GuestUnmanaged, Warning, reminderDelay, lasting, "Add each guest with ccs --addvm NAME --activate, or shut it down.", "", ofCluster},

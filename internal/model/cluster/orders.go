@@ -3,7 +3,11 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 )
+
+// LongestShutdown limits the stop of a guest that keeps writing. See Orders.MayWait.
+const LongestShutdown = 30 * time.Minute
 
 // Orders is what the cluster tells the agents about the start or stop of a <service>, or the hypervisor about
 // a start or migration. It passes through the resource tree in the context, because the calls of a stop were stored at the start.

@@ -72,6 +72,7 @@ var faults = map[alarm.Code]func(pair){
 	alarm.ServiceFailed:   incident(cluster.IncidentFailed, cluster.Failed),
 	alarm.ServiceImpaired: incident(cluster.IncidentImpaired, cluster.Started),
 	alarm.ServiceDegraded: incident(cluster.IncidentDegraded, cluster.Started),
+	alarm.ServiceStopping: incident(cluster.IncidentStopping, cluster.Stopping),
 	alarm.GuestNotReady:   func(p pair) { p.vm.Unready, p.vm.Agent = true, cluster.AgentDisconnected },
 	alarm.GuestAgent:      func(p pair) { p.vm.Unready, p.vm.Agent = true, cluster.AgentNoChannel },
 	alarm.GuestUnmanaged:  func(p pair) { p.peer.Capacity.Unmanaged = []cluster.Guest{{Name: "x", Running: true}} },

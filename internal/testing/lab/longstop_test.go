@@ -3,7 +3,9 @@ package lab
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,7 +26,7 @@ func TestStopOfAWritingGuest(t *testing.T) {
 		shutdown string
 		clean    bool
 	}{
-		{r.host1, `for i in $(seq 30); do sleep 5; dd if=/dev/zero of=/dev/vda seek=8 count=1 conv=fsync; done`, true},
+		{r.host1, `for i in $(seq 36); do sleep 5; dd if=/dev/zero of=/dev/vda seek=8 count=1 conv=fsync; done`, true},
 		{r.host2, "sleep 3600", false},
 	} {
 		h, vm := c.host, homeVM(c.host)
@@ -40,6 +42,11 @@ func TestStopOfAWritingGuest(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 			defer cancel()
+			var onTerminal sync.WaitGroup
+			defer onTerminal.Wait()
+			if c.clean {
+				onTerminal.Go(func() { wantStopExplained(ctx, t, r.host2, "vm:"+vm) })
+			}
 			out, err := r.host1.Run(ctx, "clusvcadm", "-d", "vm:"+vm)
 			if err != nil || out.Stdout != "Local machine disabling vm:"+vm+"...Success\n" || strings.Contains(out.Stderr, "was destroyed") == c.clean {
 				t.Errorf("clusvcadm -d = %+v, %v; want a clean stop: %v", out, err, c.clean)
@@ -48,5 +55,15 @@ func TestStopOfAWritingGuest(t *testing.T) {
 				t.Errorf("the guest has completed %d shutdowns (%v); want a clean stop: %v", strings.Count(text, "power button"), err, c.clean)
 			}
 		})
+	}
+}
+
+// wantStopExplained requests a long stop on a terminal.
+func wantStopExplained(ctx context.Context, t *testing.T, h *Host, service string) {
+	want := regexp.MustCompile(`(?s)` + service + ` is stopping: the guest has not shut down within 120 s; .* until about \d\d:\d\d:\d\d; clusvcadm --force-off ` +
+		service + ` ends the wait.*\.\.\.Success`)
+	out, err := h.Run(ctx, "script", "-qc", "clusvcadm --shutdown "+service, "/dev/null")
+	if err != nil || !want.MatchString(out.Stdout) {
+		t.Errorf("clusvcadm --shutdown on a terminal = %+v, %v; want %s", out, err, want)
 	}
 }

@@ -21,6 +21,7 @@ func TestBannersOfFailures(t *testing.T) {
 		"service:a is down: no disk.":                                 {State: cluster.Stopped, Incident: &cluster.Incident{Kind: cluster.IncidentDown, Cause: "no disk"}},
 		"service:a is impaired: paused, I/O error.":                   {State: cluster.Started, Incident: &cluster.Incident{Kind: cluster.IncidentImpaired, Cause: "paused, I/O error"}},
 		"service:a is degraded: script:b failed.":                     {State: cluster.Started, Incident: &cluster.Incident{Kind: cluster.IncidentDegraded, Cause: "script:b failed"}},
+		"service:a is stopping: a cause.":                             {State: cluster.Stopping, Incident: &cluster.Incident{Kind: cluster.IncidentStopping, Cause: "a cause"}},
 		"service:a was recovered: start of script:a failed on node1.": {State: cluster.Started},
 		"": {State: cluster.Disabled},
 	} {

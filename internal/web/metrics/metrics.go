@@ -67,7 +67,7 @@ var (
 	serviceSince   = gauge("fangnetz_service_last_transition_seconds", "Unix time of the last state change of the service.", "service")
 	serviceRestart = gauge("fangnetz_service_restarts", "Number of restarts of the service on its current node.", "service")
 	serviceFrozen  = gauge("fangnetz_service_frozen", "Whether a service is frozen (clusvcadm -Z).", "service")
-	incident       = gauge("fangnetz_service_incident", "1 for each service that should run and is down, blocked, failed, impaired or degraded.", "service", "kind")
+	incident       = gauge("fangnetz_service_incident", "1 for each service that should run and is down, blocked, failed, impaired or degraded, and for each VM that is stopping beyond its timeout.", "service", "kind")
 	serviceSeen    = gauge("fangnetz_service_duplicates", "Number of nodes running the service during a split brain, otherwise 0.", "service")
 	recordBehind   = gauge("fangnetz_vm_record_behind", "Whether a member lacks the current state of a VM.", "service")
 	noFailover     = gauge("fangnetz_vm_no_failover_target", "Whether a started VM could not start on any other node.", "service")
