@@ -163,6 +163,14 @@ func (vm *changingVM) dropSnapshot(t *testing.T) {
 	vm.snapshot = false
 }
 
+// growLUN enlarges a volume, and has the hosts rescan it.
+func growLUN(t *testing.T, lun *Volume, size int64, hosts []*Host) {
+	must(t, os.Truncate(lun.file, size))
+	for _, h := range hosts {
+		run(t, h, "losetup", "-c", lunPath(lun.Name))
+	}
+}
+
 func (p *backupChurn) grow(t *testing.T) {
 	for _, vm := range p.vms() {
 		vm.dropSnapshot(t)
@@ -170,10 +178,7 @@ func (p *backupChurn) grow(t *testing.T) {
 			unit := map[string]int64{"qcow2": 512, "raw": 4096}[d.format] // the second is for direct I/O
 			d.size += unit * (1 + p.Int64N(2<<20/unit))
 			if d.image() == lunPath("lun") {
-				must(t, os.Truncate(p.lun.file, d.size))
-				for _, h := range p.Hosts {
-					run(t, h, "losetup", "-c", d.image())
-				}
+				growLUN(t, p.lun, d.size, p.Hosts)
 			}
 			vm.virsh(t, "blockresize", fmt.Sprintf("%s %dB", d.target, d.size))
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // holdOpen keeps the cache of a LUN on all hosts, as a partition map does.
-func (p *toolPair) holdOpen(t *testing.T, lun string) {
+func (p *witnessPair) holdOpen(t *testing.T, lun string) {
 	for _, h := range p.Hosts {
 		f, err := os.Open(h.Path(lunPath(lun)))
 		must(t, err)

@@ -78,7 +78,7 @@ func inRotation(e entry) entry {
 }
 
 // soakTests are the tests of the lab that search for faults, and guard against no known one.
-var soakTests = []goFunc{{labDir, "TestSoak"}, {labDir, "TestStalls"}}
+var soakTests = []goFunc{{labDir, "TestSoak"}, {labDir, "TestStalls"}, {labDir, "TestOrdinarySearch"}}
 
 func testEntry(f goFunc) entry {
 	return entry{
