@@ -27,10 +27,14 @@ func (g *siteGuest) forget(t *testing.T) {
 	if g.external {
 		g.sh(t, "virsh snapshot-delete $VM external --metadata")
 	}
-	if g.checkpoint != "" { // a power cut costs its bitmaps
-		g.sh(t, "virsh checkpoint-delete $VM %s || virsh checkpoint-delete $VM %[1]s --metadata", g.checkpoint)
+	if g.checkpoint != "" {
+		script := "virsh checkpoint-delete $VM %[1]s"
+		if g.bitmapsLost {
+			script += " || virsh checkpoint-delete $VM %[1]s --metadata || ! virsh checkpoint-info $VM %[1]s"
+		}
+		g.sh(t, script, g.checkpoint)
 	}
-	g.internal, g.external, g.checkpoint = nil, false, ""
+	g.internal, g.external, g.checkpoint, g.bitmapsLost = nil, false, "", false
 }
 
 // overlay makes an external snapshot of some disks.
@@ -163,6 +167,7 @@ func (p *site) pull(t *testing.T, g *siteGuest) {
 		pulled, base = pulled[1:], " --base "+pulled[0]
 	}
 	g.sh(t, "virsh blockpull $VM %s --wait%s", target, base)
+	g.request(t, target, "flush") // QEMU 7.2 keeps the tables of the pulled data in memory until the guest's next flush
 	g.discard(t, d, pulled...)
 }
 

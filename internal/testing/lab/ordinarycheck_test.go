@@ -145,9 +145,8 @@ func (p *site) write(t *testing.T, g *siteGuest, targets ...string) {
 		}
 		i := p.IntN(len(d.stamps))
 		d.stamps[i] = byte(1 + (int(d.stamps[i])+p.IntN(254))%255)
-		for _, request := range []string{fmt.Sprintf("write -q -P %d %d 512", d.stamps[i], (i+1)*stampGap), "flush"} {
-			g.hmp(t, "qemu-io -d %s/virtio-backend %q", diskDevice(target), request)
-		}
+		g.request(t, target, fmt.Sprintf("write -q -P %d %d 512", d.stamps[i], (i+1)*stampGap))
+		g.request(t, target, "flush")
 	}
 }
 

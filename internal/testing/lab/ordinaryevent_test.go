@@ -78,7 +78,7 @@ func (p *site) cutPower(t *testing.T, g *siteGuest) {
 		if g.on != lost {
 			continue
 		}
-		g.on = survivor
+		g.on, g.bitmapsLost = survivor, g.checkpoint != ""
 		g.restarted()
 		for _, target := range g.targets(diskIsLocal) {
 			leftOut[g] = g.disks[target].image()

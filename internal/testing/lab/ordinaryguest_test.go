@@ -107,10 +107,11 @@ type siteGuest struct {
 	booted bool        // false if a step has given cause for a boot
 	counts guestCounts // at the last check
 
-	internal   *siteHardware // at the internal snapshot "internal"
-	external   bool          // libvirt knows its active images as the snapshot "external"
-	checkpoint string
-	backup     map[string]stamps // by target, in its current backup
+	internal    *siteHardware // at the internal snapshot "internal"
+	external    bool          // libvirt knows its active images as the snapshot "external"
+	checkpoint  string
+	bitmapsLost bool              // a power cut may have cost it the checkpoint
+	backup      map[string]stamps // by target, in its current backup
 }
 
 // restarted expects a new QEMU with the drives that the administrator has given the guest.

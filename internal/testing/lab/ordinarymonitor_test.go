@@ -64,3 +64,9 @@ func (g *siteGuest) hmp(t *testing.T, format string, args ...any) string {
 	must(t, err)
 	return output
 }
+
+// request sends a command of qemu-io through the guest's device of a disk.
+func (g *siteGuest) request(t *testing.T, target, command string) {
+	t.Helper()
+	g.hmp(t, "qemu-io -d %s/virtio-backend %q", diskDevice(target), command)
+}
