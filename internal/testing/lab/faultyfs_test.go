@@ -20,13 +20,14 @@ import (
 type storageMode string
 
 const (
-	storageOK      storageMode = "ok"
-	storageFailing storageMode = "EIO"        // a lost path
-	storageFull    storageMode = "ENOSPC"     // only writes fail
-	storageAbsent  storageMode = "ENOENT"     // not mounted yet
-	storageHung    storageMode = "hang"       // a hard NFS mount: only SIGKILL ends a request
-	storageStuck   storageMode = "unkillable" // nothing ends a request
-	witnessSlow    storageMode = "slow"       // each write to the witness takes slowWrite
+	storageOK       storageMode = "ok"
+	storageFailing  storageMode = "EIO"        // a lost path
+	storageFull     storageMode = "ENOSPC"     // only writes fail
+	storageAbsent   storageMode = "ENOENT"     // not mounted yet
+	storageHung     storageMode = "hang"       // a hard NFS mount: only SIGKILL ends a request
+	storageBadBlock storageMode = "bad block"  // only the sector of a writer guest fails
+	storageStuck    storageMode = "unkillable" // nothing ends a request
+	witnessSlow     storageMode = "slow"       // each write to the witness takes slowWrite
 
 	// These modes spare the witness.
 	storageSlow        storageMode = "busy"            // each request takes slowRequest
@@ -198,6 +199,8 @@ func (f *faultyFS) Write(c cancelled, in *fuse.WriteIn, data []byte) (n uint32, 
 	switch mode, _ := os.ReadFile(f.modeFile); {
 	case storageMode(mode) == witnessSlow && isQdiskd(in.Pid):
 		time.Sleep(slowWrite)
+	case storageMode(mode) == storageBadBlock && bytes.Contains(data, []byte(writerMagic)):
+		return 0, fuse.EIO
 	case storageMode(mode) == storageFullAtFlush && !isQdiskd(in.Pid):
 		if in.Flags&unix.O_DIRECT != 0 {
 			return 0, fuse.Status(unix.ENOSPC)

@@ -79,7 +79,7 @@ func TestMergeBeforeUpgrade(t *testing.T) {
 		p.startUnit(t, h)
 		p.awaitWhole(t)
 	}
-	awaitScript(t, p.host2, "clustat --check >/root/check; grep vm:clone /root/check && ! grep vm:merged /root/check")
+	awaitScript(t, p.host2, "clustat --check >/root/check || true; grep vm:clone /root/check && ! grep vm:merged /root/check")
 	if last := merged.awaitWrite(t, vmDeadline, time.Now(), p.host1); last.boot != 1 {
 		t.Fatalf("the guest is in boot %d", last.boot)
 	}
