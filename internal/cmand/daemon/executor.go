@@ -362,7 +362,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 				seen.Starting = true
 			case !m.Running && !seen.Unasked:
 				seen.Emigrated = x.Hypervisor.Emigrated(ctx, svc.Name)
-				seen.Undefined = !m.Defined && x.keeper(c).NeedsDefinition(svc)
+				seen.Undefined = q.Returned && !m.Defined && x.keeper(c).NeedsDefinition(svc)
 				if q.Saved && m.Defined {
 					seen.Saved = x.savedMemory(ctx, *svc, q.Added)
 				}

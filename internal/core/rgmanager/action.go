@@ -247,6 +247,8 @@ type FindQuery struct {
 	ByProcess, Unrecorded bool `json:",omitempty"`
 	// Saved asks for the saved memory of a VM whose record shows no run. With Added, earlier runs do not count.
 	Saved, Added bool `json:",omitempty"`
+	// Returned asks for FindResult.Undefined.
+	Returned bool `json:",omitempty"`
 }
 
 func (a Probe) Node() cluster.NodeID       { return a.On }

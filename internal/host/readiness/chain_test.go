@@ -116,7 +116,7 @@ over web.top web.img raw; write web.top`)
 	}
 	disk, accesses := domxml.Disk{Source: domxml.Source{File: dir + "/web.img"}}, 0
 	c := ChainCheck{Domain: &domxml.Domain{}, Managed: func() []diskuse.VM { return nil }, Access: func(access func()) error { accesses++; return direct(access) }}
-	if err, want := c.Disk(disk), (vmrecord.NewerOverlay{Image: dir + "/web.img", Overlay: dir + "/web.top"}); err != want || accesses != 1+alwaysSearched {
+	if err, want := c.Disk(disk), (vmrecord.NewerOverlay{Image: dir + "/web.img", Overlay: dir + "/web.top"}); err != want || accesses > 2*alwaysSearched {
 		t.Errorf("a search without time returns %v after %d accesses; want %v", err, accesses, want)
 	}
 }

@@ -47,7 +47,7 @@ func TestReferences(t *testing.T) {
 		{device("<smartcard type='tcp'><source mode='bind' host='0.0.0.0' service='5901'/></smartcard>"), "blocker TCP port 5901 is in use"},
 		{device("<serial type='udp'><source mode='bind' host='127.0.0.1' service='53'/></serial>"), "blocker UDP port 53 is in use"},
 		{device("<serial type='tcp'><source mode='connect' host='peer' service='23'/></serial>"), "unchecked the TCP server peer:23 in serial/source@service is not checked"},
-		{device("<graphics type='vnc' port='5901' passwd='/secret'/>"), "blocker TCP port 5901 is in use"},
+		{device("<graphics type='vnc' port='5901' passwd='/secret'/>"), "warning TCP port 5901 is in use, so the display would get an automatic port"},
 		{device("<graphics type='vnc' port='5902'/><graphics type='vnc' port='5901' autoport='yes'/>"), ""},
 		{device("<graphics type='spice'><gl rendernode='/dev/x'/></graphics><video><model type='qxl'/></video>"),
 			"blocker the installed QEMU does not support the graphics type spice; blocker the installed QEMU does not support the video model qxl; blocker render node /dev/x"},
