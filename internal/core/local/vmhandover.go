@@ -84,6 +84,7 @@ func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Fou
 			if err := failed[q.Service]; err != nil && role.Holder && !conclusive(err) {
 				found.Services[i].Error = err.Error()
 			}
+			found.Services[i].Firmware = c.records.watched[q.Service] != nil && c.records.watched[q.Service].firmware
 		}
 		c.endTask(t, found)
 	})
@@ -105,6 +106,7 @@ func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 		}
 	}
 	vm.task, vm.failure, vm.repeat = nil, failure, result.Next == vmrecord.Soon
+	vm.firmware = result.Next == vmrecord.BeforeFirstRun
 	if c.replica.Manager() != nil {
 		reported := ""
 		if status := c.replica.Manager().RecordStatus(a.Service); status != nil {

@@ -71,6 +71,7 @@ type watchedVM struct {
 	dirty    bool               // libvirt may differ from the record
 	role     cluster.RecordRole // this node's role at the last refresh
 	repeat   bool               // the last refresh could not compare libvirt with the record
+	firmware bool               // see rgmanager.FindResult.Firmware
 	thorough bool               // the next refresh serves a sync
 	revision uint64             // cluster.VM.Revision at the last status check
 	task     *Task              // the refresh in progress

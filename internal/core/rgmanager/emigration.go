@@ -36,6 +36,9 @@ func (m *Manager) noteOutsiders(s *service, id cluster.NodeID, seen FindResult) 
 	if seen.Undefined && m.hasReturned(s) {
 		j.Undefined = j.Undefined.With(id)
 	}
+	if seen.Firmware && m.protocol >= featureRepeatedSearch {
+		j.Firmware = j.Firmware.With(id)
+	}
 	if seen.DiskUser != "" {
 		j.DiskUser = seen.DiskUser + " on " + m.nodeName(id)
 	}
@@ -58,7 +61,7 @@ func (m *Manager) concludeEmigration(s *service) {
 // hasReturned reports whether a VM has a record from before its time outside cluster.conf, and has not run since.
 func (m *Manager) hasReturned(s *service) bool {
 	_, marked := m.Unwatched[s.name]
-	return m.protocol >= featureReturnedVMs && (s.Returned || marked)
+	return m.protocol >= featureReturnedVMs && (s.Returned || marked) && !m.holderMissing(s.name)
 }
 
 func (m *Manager) setReturned(s *service, returned bool) {

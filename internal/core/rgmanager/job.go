@@ -120,9 +120,10 @@ type job struct {
 	// Emigrated and DiskUser summarize those fields of the answers in the phase finding. See FindResult.
 	Emigrated bool   `json:",omitempty"`
 	DiskUser  string `json:",omitempty"`
-	// Undefined lists the nodes that have answered FindResult.Undefined, and Generation is that of the VM's record when they were asked.
-	Undefined  cluster.NodeIDs `json:",omitempty" since:"20"`
-	Generation uint64          `json:",omitempty" since:"20"`
+	// Undefined and Firmware list the nodes that have set those fields of FindResult. Generation is that of the VM's
+	// record when they were asked.
+	Undefined, Firmware cluster.NodeIDs `json:",omitempty" since:"20"`
+	Generation          uint64          `json:",omitempty" since:"20"`
 	// Saved summarizes FindResult.Saved.
 	Saved savedImage `json:",omitzero"`
 	// DeviceUsers holds FindResult.DeviceUses by node, in the phase finding.

@@ -15,8 +15,9 @@ func (m *Manager) searchesAgain(s *service) bool {
 	if m.protocol < featureRepeatedSearch || s.conf.VM == nil || s.removed || len(j.RunningOn) > 0 {
 		return false
 	}
-	// The nodes propose their parts of a first record at once. Each must see the result, to add what that lacks.
-	if s.LastOwner == 0 && j.Rounds < recordRounds && j.Generation != m.VMRecords[s.name].Version.Generation {
+	// The nodes propose their parts of a first record at once. One with firmware must see the result, to add what that lacks.
+	version := m.VMRecords[s.name].Version
+	if len(j.Firmware.Without(version.Holder)) > 0 && j.Generation != version.Generation && j.Rounds < recordRounds {
 		j.Rounds++
 		return true
 	}
@@ -32,7 +33,7 @@ func (m *Manager) searchesAgain(s *service) bool {
 func (m *Manager) forgetSearchFacts() {
 	for _, s := range m.order {
 		if s.Returned = false; s.Job != nil {
-			s.Job.Generation, s.Job.Undefined = 0, nil
+			s.Job.Generation, s.Job.Undefined, s.Job.Firmware = 0, nil, nil
 		}
 	}
 }

@@ -30,6 +30,8 @@ const (
 	Never      NextRefresh = iota // the node has no state of the VM
 	InNextRole                    // when the node's RecordRole changes, because the new role may require an action
 	Soon                          // after a short delay, because the domain or its storage was unreadable or in transition, or the newest record had not arrived
+	// BeforeFirstRun is InNextRole for a node whose UEFI variables or TPM the first start of the VM needs.
+	BeforeFirstRun
 )
 
 // Refresh compares the VM's state in this node's libvirt with the record. Depending on the node's role,
@@ -95,6 +97,8 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	switch {
 	case base.Version.Compare(role.Version) < 0, !located:
 		next = Soon
+	case stored.needsFirmwareOf(local):
+		next = BeforeFirstRun
 	case local.Exists || role.Offered || stored.hasTemporaryDisks():
 		next = InNextRole
 	}
