@@ -351,7 +351,7 @@ func New(o Options, config string) *Daemon {
 	}
 	d.executor.moves, d.executor.keptLocks, d.healthChecks.checkRecord = &d.diskMoves, o.KeptLocks, d.executor.checkRecord
 	d.healthChecks.replacements = d.replacements
-	d.executor.renewRecord, d.healthChecks.renew = d.renewRecord, d.renewRecord
+	d.executor.syncer, d.healthChecks.renew = &d.recordSyncer, d.renewRecord
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	d.hardStops, d.deliveries = openHardStops(l, &o, d.history), deliveries{}

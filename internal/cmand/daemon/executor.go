@@ -45,7 +45,7 @@ type Executor struct {
 	moves        *diskMoves                                 // if nil, the members are not asked before a disk move pauses its guest
 	keptLocks    func(ctx context.Context, vm string) error // may be nil
 	mayWait      func(ctx context.Context) bool             // local.Core.StopsMayWait; if nil, all stop timeouts are exact
-	renewRecord  func(context.Context, string) bool         // recordSyncer.renewRecord; may be nil
+	syncer       *recordSyncer                              // if nil, no record is renewed before a stop
 	meter        *meter                                     // if nil, node and VM sizes are not measured
 	vmLead       time.Duration                              // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }

@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 // Only a running guest proves that a commit was its own, and that an overlay is not. Its record is therefore renewed before
@@ -16,12 +17,12 @@ const (
 	renewTime = 7 * time.Second
 	// spreadTime is how long the members may then take to store a new record.
 	spreadTime = 2 * time.Second
-	// forcedRenewTime limits both before clusvcadm --force-off.
+	// forcedRenewTime limits the renewal before clusvcadm --force-off.
 	forcedRenewTime = time.Second
 )
 
-// renewRecord is SyncRecord for a running VM, with short limits. It reports whether the record has changed.
-func (s *recordSyncer) renewRecord(ctx context.Context, service string) (changed bool) {
+// rereadRecord has the owner of a running VM publish its state, and reports whether the record has changed.
+func (s *recordSyncer) rereadRecord(ctx context.Context, service string) (changed bool) {
 	state := func() (owner cluster.NodeID, version cluster.RecordVersion) {
 		s.query(ctx, func() {
 			if m := s.core.Manager(); s.recordRefusal(service).Result == cluster.Success && len(m.MayRunOn(service)) == 1 {
@@ -40,22 +41,33 @@ func (s *recordSyncer) renewRecord(ctx context.Context, service string) (changed
 	defer cancel()
 	s.askMember(asking, owner, renewTime, func(q *question) unreplicated { return unreplicated{Sync: &recordSync{*q, service}} })
 	_, after := state()
-	if c, err := s.ActiveConfig(ctx); err == nil {
-		storing, cancel := context.WithTimeout(ctx, spreadTime)
-		defer cancel()
-		_, _ = s.awaitStored(storing, service, c) // a start waits for its record anyway
-	}
 	return after != before
 }
 
-// renewBeforeStop calls renewRecord if an administrator or a relocation has caused a stop.
-func (x *Executor) renewBeforeStop(ctx context.Context, a rgmanager.Stop) {
-	if a.Forced {
-		var cancel func()
-		ctx, cancel = context.WithTimeout(ctx, forcedRenewTime)
-		defer cancel()
+// renewRecord is rereadRecord before a check, which reads the record from each member's disk.
+func (s *recordSyncer) renewRecord(ctx context.Context, service string) (changed bool) {
+	changed = s.rereadRecord(ctx, service)
+	ctx, cancel := context.WithTimeout(ctx, spreadTime)
+	defer cancel()
+	for needed := true; needed; {
+		s.query(ctx, func() { needed = s.core.Manager() != nil && s.core.Manager().RecordNeeded(service) })
+		needed = needed && wait.Sleep(ctx, syncPoll) == nil
 	}
-	if planned := a.Requested || a.Restarts || len(a.For) > 0; x.renewRecord != nil && (a.Forced || planned && !a.Hard) {
-		x.renewRecord(ctx, a.Service)
+	return changed
+}
+
+// renewBeforeStop renews the record of a VM if an administrator or a relocation has caused its stop.
+func (x *Executor) renewBeforeStop(ctx context.Context, a rgmanager.Stop) {
+	switch {
+	case x.syncer == nil:
+	case a.Forced:
+		ctx, cancel := context.WithTimeout(ctx, forcedRenewTime)
+		defer cancel()
+		x.syncer.rereadRecord(ctx, a.Service)
+	case a.Hard:
+	case a.Restarts:
+		x.syncer.renewRecord(ctx, a.Service)
+	case a.Requested, len(a.For) > 0:
+		x.syncer.rereadRecord(ctx, a.Service)
 	}
 }

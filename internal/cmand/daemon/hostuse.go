@@ -115,7 +115,8 @@ func (g *startGuard) usedByMember(ctx context.Context, service string, runs bool
 			if runs && u.Passive {
 				continue
 			}
-			if why = "on " + c.NodeName(members[i]) + ", " + u.Path + " is " + u.By; !u.Vague() {
+			why = "on " + c.NodeName(members[i]) + ", " + u.Path + " is " + u.By
+			if !u.Vague() {
 				return why
 			}
 		}
@@ -129,7 +130,8 @@ func (g *startGuard) usedByMember(ctx context.Context, service string, runs bool
 // whyStaysOut returns why a VM must not get back a disk that its guest has lost, or "".
 func (g *startGuard) whyStaysOut(ctx context.Context, service, element string) string {
 	mixed := true
-	if g.query(ctx, func() { mixed = g.mixedReleases() }); mixed {
+	g.query(ctx, func() { mixed = g.mixedReleases() })
+	if mixed {
 		return "a member with an older release cannot tell whether it uses the disk"
 	}
 	return g.usedByMember(ctx, service, false, element)
@@ -151,7 +153,8 @@ func (g *startGuard) answerHostUses(ctx context.Context, q usesQuestion) {
 	vm, a := g.use.Of(ctx, c, q.Service), answer{ID: q.ID}
 	if q.Detached != "" {
 		var user string
-		if vm, user = g.use.Detached(ctx, c, q.Service, q.Detached); user != "" {
+		vm, user = g.use.Detached(ctx, c, q.Service, q.Detached)
+		if user != "" {
 			a.Uses = []cluster.DeviceUse{{Path: "it", By: "a disk of " + user}}
 		}
 	}

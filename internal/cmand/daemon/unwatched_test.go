@@ -200,3 +200,23 @@ func TestUnwatchedRecordWithoutItsHolder(t *testing.T) {
 		})
 	}
 }
+
+// A VM that no member has defined any more may run elsewhere. That also holds if the cluster restarts before its first start.
+func TestReturnedVMWithoutADefinition(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		releaseVM(t, c)
+		c.World.Kill("a")
+		c.World.Lock()
+		for _, id := range []cluster.NodeID{1, 2, 3} {
+			delete(c.World.Host(id).Defined, "vm:a")
+		}
+		c.World.Unlock()
+		push(t, c, 2, 3, `<vm name="a" autostart="0"/>`)
+		restartNodes(c, 1, 2, 3)
+		act(t, c, 2, wire.Action{Verb: cluster.Enable, Service: "vm:a"}, cluster.Failure)
+		runs(t, c, "a")
+		act(t, c, 2, wire.Action{Verb: cluster.Disable, Service: "vm:a"}, cluster.Success)
+		act(t, c, 2, wire.Action{Verb: cluster.Enable, Service: "vm:a"}, cluster.Success)
+		runs(t, c, "a", 2)
+	})
+}

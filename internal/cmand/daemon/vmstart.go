@@ -53,7 +53,8 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 	}
 	record = record.WithoutSlices().Without(abandoned)
 	for _, record = range append(x.withUnplugged(ctx, c, svc, record), record) {
-		if record, err = x.startWithoutMissing(ctx, svc, a, record); !errors.Is(err, cluster.ErrUnstarted) || ctx.Err() != nil {
+		record, err = x.startWithoutMissing(ctx, svc, a, record)
+		if !errors.Is(err, cluster.ErrUnstarted) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -117,7 +118,8 @@ func (x *Executor) withDisplay(ctx context.Context, service string, attempt func
 	err := attempt(ctx)
 	for errors.Is(err, cluster.ErrDisplay) && orders.Display < cluster.LocalDisplay {
 		orders.Display++
-		if err = attempt(cluster.WithOrders(ctx, orders)); err == nil && x.guard != nil {
+		err = attempt(cluster.WithOrders(ctx, orders))
+		if err == nil && x.guard != nil {
 			x.guard.noteDisplay(ctx, service, orders.Display)
 		}
 	}

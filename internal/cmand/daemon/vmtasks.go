@@ -35,6 +35,10 @@ func (x *Executor) refreshRecord(ctx context.Context, a local.RefreshRecord, t *
 		if change, r.Next, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
 			r.Change, err = x.proposal(*change, t.Recipients)
 		}
+		if a.Role.Unwatched && a.Role.Holder {
+			_, found, lookupErr := x.Hypervisor.VM(ctx, t.Conf.Service(a.Service).Name)
+			r.Change.Undefined = !found && lookupErr == nil
+		}
 		return r, err
 	})
 	result.Err = cmp.Or(err, result.Err)

@@ -33,7 +33,7 @@ func (m *Manager) setEmigration(s *service, e emigration) {
 func (m *Manager) noteOutsiders(s *service, id cluster.NodeID, seen FindResult) {
 	j := s.Job
 	j.Emigrated = j.Emigrated || seen.Emigrated && m.holder(s.name) == id
-	if seen.Undefined && m.hasReturned(s) {
+	if seen.Undefined && m.protocol >= featureReturnedVMs {
 		j.Undefined = j.Undefined.With(id)
 	}
 	if seen.Firmware && m.protocol >= featureRepeatedSearch {
@@ -48,7 +48,7 @@ func (m *Manager) noteOutsiders(s *service, id cluster.NodeID, seen FindResult) 
 // concludeEmigration is called when all nodes have answered a search.
 func (m *Manager) concludeEmigration(s *service) {
 	j := s.Job
-	undefined := len(j.Undefined) > 0 && all(m.answering(), func(id cluster.NodeID) bool { return j.Undefined.Has(id) || j.Unknown.Has(id) })
+	undefined := s.Returned && len(j.Undefined) > 0 && all(m.answering(), func(id cluster.NodeID) bool { return j.Undefined.Has(id) || j.Unknown.Has(id) })
 	switch {
 	case len(j.RunningOn) > 0:
 		m.setEmigration(s, "")
@@ -58,10 +58,10 @@ func (m *Manager) concludeEmigration(s *service) {
 	}
 }
 
-// hasReturned reports whether a VM has a record from before its time outside cluster.conf, and has not run since.
-func (m *Manager) hasReturned(s *service) bool {
+// mayHaveReturned reports whether the next look of a VM's holder can set service.Returned, or the last one has.
+func (m *Manager) mayHaveReturned(s *service) bool {
 	_, marked := m.Unwatched[s.name]
-	return m.protocol >= featureReturnedVMs && (s.Returned || marked) && !m.holderMissing(s.name)
+	return m.protocol >= featureReturnedVMs && (s.Returned || marked)
 }
 
 func (m *Manager) setReturned(s *service, returned bool) {

@@ -32,7 +32,8 @@ func (m *Manager) searchesAgain(s *service) bool {
 // forgetSearchFacts clears what protocol 19 lacks about searches.
 func (m *Manager) forgetSearchFacts() {
 	for _, s := range m.order {
-		if s.Returned = false; s.Job != nil {
+		s.Returned = false
+		if s.Job != nil {
 			s.Job.Generation, s.Job.Undefined, s.Job.Firmware = 0, nil, nil
 		}
 	}

@@ -30,6 +30,8 @@ type (
 		// OnlyMoved is set if only node-specific fields differ from the previous generation, so the VM would
 		// start identically from either.
 		OnlyMoved bool `json:",omitempty"`
+		// Undefined is set if the holder of an unwatched record finds no such domain.
+		Undefined bool `json:",omitempty" since:"20"`
 	}
 
 	// RecordRestored asks to make an archived copy of a VM record the newest generation. The manager responds

@@ -126,10 +126,11 @@ func (m *Manager) markWiped(id cluster.NodeID, stored map[string]cluster.RecordV
 }
 
 // markWatched notes that a record describes its VM again.
-func (m *Manager) markWatched(name string) {
-	if _, marked := m.Unwatched[name]; marked {
-		delete(m.Unwatched, name)
-		m.setReturned(m.Services[name], true)
+func (m *Manager) markWatched(ev RecordChanged) {
+	if _, marked := m.Unwatched[ev.Service]; marked {
+		delete(m.Unwatched, ev.Service)
+		s := m.Services[ev.Service]
+		m.setReturned(s, ev.Undefined && s.Owner == 0)
 		m.intentChanged()
 	}
 }

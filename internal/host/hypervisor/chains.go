@@ -58,7 +58,8 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 		return none, nil
 	})
 	last := latest()
-	if local.Chains, local.Unexamined = last.chains, err != nil; local.Unexamined { // an old fingerprint would refuse the guest's own commit
+	local.Chains, local.Unexamined = last.chains, err != nil
+	if local.Unexamined { // an old fingerprint would refuse the guest's own commit
 		files := qemuproc.OpenFiles(guest.qemu)
 		local.Chains.Backing = maps.Clone(last.chains.Backing)
 		maps.DeleteFunc(local.Chains.Backing, func(path, fingerprint string) bool {

@@ -30,7 +30,8 @@ func (h *Host) directIO(ctx context.Context, domain domxml.Domain) map[string]bo
 			found.possible, found.known = readiness.DirectIO(d)
 			return found, nil
 		})
-		if cancel(); found.known {
+		cancel()
+		if found.known {
 			direct[d.Image()] = found.possible
 		}
 	}

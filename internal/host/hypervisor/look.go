@@ -149,7 +149,8 @@ func (l *look) noteOverlays(check readiness.ChainCheck, d domxml.Disk) {
 			l.watched[o.Path] = o.FileState
 			continue
 		}
-		if noted = max(noted, o.Modified); slices.Contains(l.used, o.Path) {
+		noted = max(noted, o.Modified)
+		if slices.Contains(l.used, o.Path) {
 			l.watched[o.Path] = o.FileState
 		} else {
 			l.chains.Foreign[o.Path] = o.Identity

@@ -18,7 +18,8 @@ func DirectIO(d domxml.Disk) (possible, known bool) {
 	for format == "qcow2" && len(files) < maxChain {
 		above := files[len(files)-1]
 		header, _ := ReadQcow2(above) // root may be unable to read it
-		if format = header.BackingFormat; header.Backing != "" {
+		format = header.BackingFormat
+		if header.Backing != "" {
 			files = append(files, backingPath(above, header.Backing))
 		}
 	}

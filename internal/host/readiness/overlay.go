@@ -57,7 +57,8 @@ func (c ChainCheck) search(d domxml.Disk, since func(image string) int64) (found
 	var after int64
 	if err := c.Access(func() {
 		image = fileOf(d)
-		if names = namedLikeOverlays(image); len(names) > 0 {
+		names = namedLikeOverlays(image)
+		if len(names) > 0 {
 			real, disks, after = diskuse.Resolve(filepath.Dir(image)), c.disksOf(c.Managed()), since(image)
 		}
 	}); err != nil {
@@ -67,7 +68,8 @@ func (c ChainCheck) search(d domxml.Disk, since func(image string) int64) (found
 	for i, began := 0, time.Now(); i < len(names) && (i < alwaysSearched || time.Since(began) < c.Search); i++ {
 		path, o, continues := filepath.Join(real, names[i]), Overlay{Path: filepath.Join(filepath.Dir(image), names[i])}, false
 		if err := c.Access(func() {
-			if o.FileState = StatFile(path); o.Modified > after {
+			o.FileState = StatFile(path)
+			if o.Modified > after {
 				header, _ := ReadQcow2(path)
 				o.Empty = o.size <= header.EmptySize
 				continues = isFile(backingPath(path, header.Backing), image) && !c.disksOf(diskuse.Defined("", c.Managed()))[path]

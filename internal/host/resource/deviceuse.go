@@ -107,7 +107,8 @@ func (s useSurvey) useOf(key, point string) (use foundUse) {
 		use.By = "mounted on " + append(onHost, mounted...)[0].describe()
 		use.readOnly = !slices.ContainsFunc(mounted, func(m strayMount) bool { return !m.Has("ro") })
 		use.InPlace = len(onHost) > 0 && !slices.ContainsFunc(onHost, func(m strayMount) bool { return m.Point != point })
-		if use.Passive = use.readOnly; len(onHost) > 0 {
+		use.Passive = use.readOnly
+		if len(onHost) > 0 {
 			use.Point = onHost[0].Point
 		}
 	case !filepath.IsAbs(key) && hasDriver(name):
