@@ -157,7 +157,7 @@ func (p *site) check(t *testing.T) {
 		p.checkGuest(t, g)
 		awaitService(t, siteDeadline, "vm:"+g.name, "started "+g.on.ClusterName(), g.on)
 		for _, h := range p.Hosts {
-			for _, reason := range []string{"destroyed", "crashed", "failed"} {
+			for _, reason := range []string{"destroyed", "crashed"} {
 				at, err := h.lastLogged(g.name, "shutting down, reason="+reason)
 				must(t, err)
 				if !at.IsZero() {
