@@ -89,15 +89,17 @@ var siteEvents = []siteStep{
 	{"power-cut", anyGuest, (*site).cutPower},
 }
 
-// planSteps returns each step of siteWork once, as STEP@GUEST. Up to two events strike the same guest after each.
+// planSteps returns each step of siteWork once, as STEP@GUEST. Up to two events strike the same guest after each. The
+// work tends to stay with a guest, because most faults need two steps.
 func planSteps(seed uint64) (plan []string) {
-	r := rand.New(rand.NewPCG(seed, 1))
+	r, guest := rand.New(rand.NewPCG(seed, 1)), ""
 	for _, i := range r.Perm(len(siteWork)) {
-		guests := strings.Fields(siteWork[i].guests)
-		guest := "@" + guests[r.IntN(len(guests))]
-		plan = append(plan, siteWork[i].name+guest)
+		if suited := strings.Fields(siteWork[i].guests); !slices.Contains(suited, guest) || r.IntN(3) == 0 {
+			guest = suited[r.IntN(len(suited))]
+		}
+		plan = append(plan, siteWork[i].name+"@"+guest)
 		for range r.IntN(3) {
-			plan = append(plan, siteEvents[r.IntN(len(siteEvents))].name+guest)
+			plan = append(plan, siteEvents[r.IntN(len(siteEvents))].name+"@"+guest)
 		}
 	}
 	return plan

@@ -66,7 +66,7 @@ func (p *site) restartLibvirtd(t *testing.T, g *siteGuest) {
 	must(t, h.Start(t.Context(), "libvirtd"))
 }
 
-// cutPower expects all guests on the other host. One that has lost a local disk has an alarm until it is switched off.
+// cutPower expects all guests on the other host. One that has lost a local disk has an alarm until its restart.
 func (p *site) cutPower(t *testing.T, g *siteGuest) {
 	time.Sleep(settleTime)
 	p.awaitOK(t)
@@ -95,9 +95,7 @@ func (p *site) cutPower(t *testing.T, g *siteGuest) {
 	for _, g := range p.vms {
 		if image, ok := leftOut[g]; ok {
 			awaitScript(t, survivor, "clustat --check | grep -v ^CLUSTER.OK; clustat --json | grep -F "+image)
-			g.forget(t)
-			g.sh(t, "clusvcadm --shutdown vm:$VM; clusvcadm --start vm:$VM -m %s", survivor.ClusterName())
-			g.switchedOff()
+			p.restart(t, g)
 		}
 	}
 }
