@@ -54,7 +54,8 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 	record = record.WithoutSlices().Without(abandoned)
 	for _, record = range append(x.withUnplugged(ctx, c, svc, record), record) {
 		record, err = x.startWithoutMissing(ctx, svc, a, record)
-		if !errors.Is(err, cluster.ErrUnstarted) || ctx.Err() != nil {
+		// A failure of another disk, such as the lock of a dead node, may end between two attempts.
+		if !errors.Is(err, cluster.ErrUnstarted) || ctx.Err() != nil || record.NamesDisk(err) {
 			break
 		}
 	}

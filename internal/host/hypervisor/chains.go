@@ -94,7 +94,10 @@ func (h *Host) watchImages(ctx context.Context, emit func(cluster.VMEvent)) {
 
 // lookAgain repeats an outdated look, and reports whether its result has changed.
 func (h *Host) lookAgain(name string, stat func(path string) readiness.FileState) bool {
-	stored, _ := h.looks.Load(name)
+	stored, known := h.looks.Load(name)
+	if !known {
+		return false
+	}
 	last := stored.(*look)
 	if _, err := os.Stat(fmt.Sprint("/proc/", last.qemu)); err != nil || !h.manages(name) {
 		h.looks.Delete(name)

@@ -9,7 +9,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
-	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
@@ -40,12 +40,12 @@ func (h *Host) directIO(ctx context.Context, domain domxml.Domain) map[string]bo
 
 // keepNFSLocks lets this host's NFSv4 client take the locks on a guest's images again after its lease has expired. Linux
 // would otherwise fail all requests of that guest for good. No other node can have run the guest meanwhile.
-func keepNFSLocks(live *domxml.Domain) {
+func keepNFSLocks(qemu int) {
 	if setting, _ := os.ReadFile(mounts.RecoverLocks); string(setting) != "N\n" { // the file is missing without NFS
 		return
 	}
 	table, _ := mounts.Active("") // /proc is always there
-	if slices.ContainsFunc(live.Images(), func(d domxml.Disk) bool { return table.Of(diskuse.Resolve(d.Image())).Type == "nfs4" }) {
+	if slices.ContainsFunc(qemuproc.OpenFiles(qemu).Paths(), func(path string) bool { return table.Of(path).Type == "nfs4" }) {
 		_ = os.WriteFile(mounts.RecoverLocks, []byte("Y"), 0) // the alarm of a guest that cannot resume names the way out
 	}
 }

@@ -54,7 +54,7 @@ func (l *look) outdated(stat func(path string) readiness.FileState) bool {
 func (h *Host) lookAt(guest guestImages, last *look) *look {
 	l := &look{guestImages: guest, watched: map[string]readiness.FileState{}, settled: true,
 		chains: vmrecord.Chains{Backing: map[string]string{}, Overlays: map[string]int64{}, Foreign: map[string]string{}}}
-	keepNFSLocks(guest.live)
+	keepNFSLocks(guest.qemu)
 	written := sync.OnceValues(guest.writtenFiles)
 	for _, d := range guest.disks {
 		for _, path := range d.Backing {

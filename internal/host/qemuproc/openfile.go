@@ -81,6 +81,14 @@ func (files Files) Names(path string) bool {
 	return slices.ContainsFunc(files, func(f openFile) bool { return f.names(path) })
 }
 
+// Paths returns the names under which the files were opened. It does not block.
+func (files Files) Paths() (paths []string) {
+	for _, f := range files {
+		paths = append(paths, f.target)
+	}
+	return paths
+}
+
 // Writes reports whether a file was opened under a path for writing. It does not block.
 func (files Files) Writes(path string) bool {
 	return slices.ContainsFunc(files, func(f openFile) bool { return f.names(path) && f.writable() })

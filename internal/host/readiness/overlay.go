@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"fangnetz/internal/host/diskuse"
@@ -17,17 +18,19 @@ const alwaysSearched = 16
 
 // Overlay is a qcow2 file beside a disk that has the disk as its backing file.
 type Overlay struct {
-	Path string
+	Path, real string // the latter has no symbolic link
 	FileState
 	Empty bool // it holds no data
 }
 
-// newerOverlay returns an error if an overlay may have later writes of the guest than its disk.
+// newerOverlay returns an error if an overlay may have later writes of the guest than its disk. The disk of a guest does not count,
+// because a guest can write any header to a raw image.
 func (c ChainCheck) newerOverlay(d domxml.Disk) error {
 	found, err := c.search(d, func(image string) int64 { return max(StatFile(image).Modified, c.Recorded.Overlays[d.Image()]) })
 	var newest Overlay
+	unmanaged := sync.OnceValue(func() map[string]bool { return c.disksOf(diskuse.Defined("", c.Managed())) })
 	for _, o := range found {
-		if !o.Empty && c.Recorded.Foreign[o.Path] != o.Identity && o.Modified > newest.Modified {
+		if !o.Empty && c.Recorded.Foreign[o.Path] != o.Identity && o.Modified > newest.Modified && !unmanaged()[o.real] {
 			newest = o
 		}
 	}
@@ -48,8 +51,8 @@ func DirectoryOf(d domxml.Disk) string {
 	return dir
 }
 
-// search returns the overlays of a disk that were written after some time. The disk of a guest is none, because a guest can
-// write any header to a raw image.
+// search returns the overlays of a disk that were written after some time. It skips the disks of managed VMs, which every
+// node knows.
 func (c ChainCheck) search(d domxml.Disk, since func(image string) int64) (found []Overlay, _ error) {
 	var image, real string
 	var names []string
@@ -66,13 +69,14 @@ func (c ChainCheck) search(d domxml.Disk, since func(image string) int64) (found
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return disks[filepath.Join(real, name)] })
 	for i, began := 0, time.Now(); i < len(names) && (i < alwaysSearched || time.Since(began) < c.Search); i++ {
-		path, o, continues := filepath.Join(real, names[i]), Overlay{Path: filepath.Join(filepath.Dir(image), names[i])}, false
+		path, continues := filepath.Join(real, names[i]), false
+		o := Overlay{Path: filepath.Join(filepath.Dir(image), names[i]), real: path}
 		if err := c.Access(func() {
 			o.FileState = StatFile(path)
 			if o.Modified > after {
 				header, _ := ReadQcow2(path)
 				o.Empty = o.size <= header.EmptySize
-				continues = isFile(backingPath(path, header.Backing), image) && !c.disksOf(diskuse.Defined("", c.Managed()))[path]
+				continues = isFile(backingPath(path, header.Backing), image)
 			}
 		}); err != nil {
 			return found, err

@@ -2,6 +2,7 @@ package vmrecord
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	"fangnetz/internal/model/domxml"
@@ -39,6 +40,13 @@ func (r Record) TemporaryImages() (images []string) {
 		}
 	}
 	return images
+}
+
+// NamesDisk reports whether an error is about an image that the VM last ran on.
+func (r Record) NamesDisk(err error) bool {
+	return slices.ContainsFunc(r.Disks, func(d Disk) bool {
+		return regexp.MustCompile(regexp.QuoteMeta(d.Source) + `($|[]'" :;,)])`).MatchString(err.Error())
+	})
 }
 
 // Without returns the record for a start that leaves out some CD images and temporary disks.

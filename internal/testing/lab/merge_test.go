@@ -93,7 +93,7 @@ func TestOverlayOfAnotherProgram(t *testing.T) {
 	prereq.Long(t)
 	p := witnessPairIn(t, rack(t, 2, programs(t)...))
 	restarted, lost := p.add(t, writer{name: "restarted", idles: true}), p.add(t, writer{name: "lost", idles: true})
-	prepared := p.add(t, writer{name: "prepared"})
+	prepared, cloned := p.add(t, writer{name: "prepared"}), p.add(t, writer{name: "cloned", idles: true})
 	p.form(t)
 	create := func(w writer) string {
 		return fmt.Sprintf("qemu-img create -q -f qcow2 -F raw -b %s %[1]s.test; ", w.image())
@@ -104,6 +104,7 @@ func TestOverlayOfAnotherProgram(t *testing.T) {
 		shell(t, p.host1, "clusvcadm -e vm:"+w.name+" -m "+p.host1.ClusterName())
 		w.awaitWrite(t, vmDeadline, since, p.host1)
 	}
+	shell(t, p.host1, "set -e; "+create(cloned)+write(cloned)+`sed 's,<name>cloned,<name>trial,; s,cloned.img,&.test,' /root/cloned.xml | virsh define /dev/stdin`)
 	shell(t, p.host1, "set -e; "+create(restarted)+write(restarted)+"clusvcadm -R vm:restarted; "+create(lost)+create(prepared)+"sleep 5; "+write(lost)+"sleep 5")
 
 	setBMCs(t, false, p.host1)
@@ -115,7 +116,19 @@ func TestOverlayOfAnotherProgram(t *testing.T) {
 	shell(t, p.host2, write(lost))
 	cut := time.Now()
 	setBMCs(t, true, p.host1)
-	restarted.awaitWrite(t, witnessDeadline, cut, p.host2)
-	lost.awaitWrite(t, witnessDeadline, cut, p.host2)
+	for _, w := range []writer{restarted, lost, cloned} {
+		w.awaitWrite(t, witnessDeadline, cut, p.host2)
+	}
 	awaitStatus(t, p.host2, "later writes in its snapshot "+prepared.image()+".test")
+}
+
+// TestCrowdedShare starts a guest beside many images, on a share that is slow for cmand.
+func TestCrowdedShare(t *testing.T) {
+	prereq.Long(t)
+	p := witnessPairIn(t, rack(t, 2, programs(t)...), "web")
+	p.form(t)
+	shell(t, p.host1, "seq -f '"+sharePath("pair")+"/other%g.qcow2' 300 | xargs touch")
+	p.share.set(t, probesOnly+storageSlow, p.Hosts...)
+	p.place(t, p.host1, p.guests...)
+	shell(t, p.host1, "clusvcadm -R vm:web")
 }
