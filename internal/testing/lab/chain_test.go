@@ -144,3 +144,33 @@ clusvcadm -d vm:merged; clusvcadm -d vm:stopped`)
 		w.awaitWrite(t, witnessDeadline, cut, p.host1)
 	}
 }
+
+// TestRescuedSnapshot has a host return while the VM still waits for a snapshot that this host made when it was cut off.
+func TestRescuedSnapshot(t *testing.T) {
+	prereq.Long(t)
+	p := witnessPairIn(t, rack(t, 2, programs(t)...), "web")
+	web, file := p.guests[0], sharePath("pair")+"/web.xml"
+	shell(t, p.host1, "virsh dumpxml web >"+file+" && virsh undefine web")
+	p.guests = nil
+	p.form(t)
+	shell(t, p.host1, "ccs --addvm web autostart=0 xmlfile="+file+" --activate")
+	p.place(t, p.host1, web)
+	setBMCs(t, false, p.host1)
+	must(t, p.host1.Cut(t.Context(), Cluster))
+	shell(t, p.host1, snapshotTo("web", "web.top"))
+	awaitScript(t, p.host1, "grep web.top /var/lib/cmand/records/vm:web/pivots")
+	shell(t, p.host1, "virsh suspend web") // this guest never flushes, so QEMU must
+	must(t, p.host1.PowerOff())
+	setBMCs(t, true, p.host1)
+	awaitStatus(t, p.host2, "later writes in its snapshot")
+
+	must(t, p.host1.Mend(t.Context(), Cluster))
+	p.bringUp(t, p.host1)
+	p.awaitWhole(t)
+	time.Sleep(15 * time.Second) // several rounds of the watch for damage
+	since := time.Now()
+	shell(t, p.host1, "sed -i \"s/web.img/web.top/; s/type='raw'/type='qcow2'/\" "+file)
+	web.awaitWrite(t, witnessDeadline, since, nil)
+	time.Sleep(10 * time.Second)
+	shell(t, p.host1, "! clustat --check | grep 'may be damaged' && ! grep 'may be damaged' /var/log/cmand.log")
+}

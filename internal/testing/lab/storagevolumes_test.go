@@ -159,3 +159,37 @@ func (r *sanRig) awaitLog(t *testing.T, h *Host, text string) {
 		return ""
 	})
 }
+
+// TestStorageUnlockedGroup moves a volume with pvmove in a group without lvmlockd, where the other host keeps its old map.
+func TestStorageUnlockedGroup(t *testing.T) {
+	prereq.Long(t)
+	r := newSANRig(t, 2)
+	for _, h := range r.Hosts {
+		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", r.QEMUClusterConf(`<rm><vm name="vm1" xmlfile="/root/vm1.xml" autostart="0"/></rm>`), 0o640))
+		r.check(t, h.WriteFile("/root/vm1.xml", oneDiskVM("vm1", "block", `dev="/dev/vg/vm1"`), 0o644))
+		r.check(t, h.PowerOn(t.Context()))
+	}
+	for _, h := range r.Hosts {
+		r.check(t, h.AwaitSSH(t.Context()))
+	}
+	r.sh(t, r.host1, "vgcreate vg "+SharedDisk+"; lvcreate -n vm1 -L 4M vg")
+	r.installVolumeWriter(t, r.host1, "/dev/vg/vm1")
+	for _, h := range r.Hosts {
+		r.sh(t, h, "modprobe dm_mirror; vgchange -ay vg; /etc/rc.boot libvirtd cmand")
+	}
+	r.await(t, r.host1, "clustat -s vm:vm1 | grep disabled")
+	r.sh(t, r.host1, "clusvcadm -e vm:vm1")
+	moveTo := func(h *Host, extent int) func() writerSector {
+		r.sh(t, h, fmt.Sprintf("pvmove --config global/use_lvmpolld=0 -i 1 --alloc anywhere -n vm1 %s %[1]s:%d", SharedDisk, extent))
+		return r.watchVolumeWriter(t, h, "vg-vm1")
+	}
+
+	read := moveTo(r.host1, 10)
+	r.sh(t, r.host1, "clusvcadm -M vm:vm1 -m "+r.host2.ClusterName())
+	if tables := []string{r.sh(t, r.host1, "dmsetup table vg-vm1"), r.sh(t, r.host2, "dmsetup table vg-vm1")}; tables[0] != tables[1] {
+		t.Fatalf("the guest has migrated from the extents %q to %q", tables[0], tables[1])
+	}
+	migrated := read()
+	r.until(t, "the guest writes to the new extents", func() bool { return read().Count > migrated.Count })
+	r.failOverVolumeWriter(t, r.host2, moveTo(r.host2, 20))
+}
