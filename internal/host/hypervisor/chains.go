@@ -58,7 +58,7 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 		return none, nil
 	})
 	last := latest()
-	local.Chains, local.Unexamined = last.chains, err != nil
+	local.Chains, local.Unexamined = last.chains.KeepingNotes(base.Chains, local.Unplugged()), err != nil
 	if local.Unexamined { // an old fingerprint would refuse the guest's own commit
 		files := qemuproc.OpenFiles(guest.qemu)
 		local.Chains.Backing = maps.Clone(last.chains.Backing)

@@ -3,6 +3,7 @@ package vmrecord
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -26,6 +27,18 @@ type Chains struct {
 // IsZero makes empty maps encode like the missing ones of a decoded record, with which a new one is compared.
 func (c Chains) IsZero() bool {
 	return len(c.Backing) == 0 && len(c.Overlays) == 0 && len(c.Foreign) == 0 && c.QEMU == 0 && !c.Accepted
+}
+
+// KeepingNotes returns the chains with what earlier ones say about the overlays of drives that may return.
+func (c Chains) KeepingNotes(earlier Chains, unplugged []Drive) Chains {
+	for _, d := range unplugged {
+		overlays, foreign := map[string]int64{d.Named: earlier.Overlays[d.Named]}, map[string]string{}
+		maps.Copy(overlays, c.Overlays)
+		maps.Copy(foreign, earlier.Foreign)
+		maps.Copy(foreign, c.Foreign)
+		c.Overlays, c.Foreign = overlays, foreign
+	}
+	return c
 }
 
 // NewerOverlay is the error for an image that a snapshot has continued without the cluster's knowledge.

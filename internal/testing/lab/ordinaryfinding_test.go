@@ -18,6 +18,12 @@ func TestOrdinarySlowRestore(t *testing.T) { playFinding(t, "restore-dd@db,backu
 func TestOrdinaryLocalDisk(t *testing.T) {
 	playFinding(t, "attach-local@web,restart@web,power-cut@web")
 }
+func TestOrdinaryUnpluggedDisk(t *testing.T) {
+	playFinding(t, "test-overlay@clone,guest-unplugs@clone,restart@clone")
+}
+func TestOrdinaryOpenTray(t *testing.T) {
+	playFinding(t, "guest-opens-tray@web,restart@web,eject-cd@web,restart@web")
+}
 func TestOrdinaryFullShare(t *testing.T) {
 	playFinding(t, "share-full@web,migrate@clone,share-full@clone")
 }
