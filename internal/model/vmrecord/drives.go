@@ -56,7 +56,10 @@ func (d Drive) changed() bool { return d.Changed }
 // Unplugged returns the defined drives that were detached only from the running guest. The guest itself can do that, so a start
 // tries to bring them back. Until then the record leaves them out, because they may have been deleted or given to another VM.
 func (r Record) Unplugged() []Drive {
-	return slices.DeleteFunc(slices.Clone(r.Drives), func(d Drive) bool { return !d.Changed || d.Live != "" || d.Outdated })
+	return slices.DeleteFunc(slices.Clone(r.Drives), func(d Drive) bool {
+		covered := slices.ContainsFunc(r.Disks, func(o Disk) bool { return slices.Contains(o.Backing, d.Named) }) // under another target
+		return !d.Changed || d.Live != "" || d.Outdated || covered
+	})
 }
 
 // WithDrive returns the record for a start that has the definition's drive at a target.
