@@ -49,7 +49,7 @@ func (p *site) backUpBySnapshot(t *testing.T, g *siteGuest) {
 		images := g.disks[target].images
 		frozen := images[len(images)-2]
 		g.sh(t, "cp %s /root/saved", frozen)
-		g.commitDown(t, target, frozen)
+		p.commitDown(t, g, target, frozen)
 	}
 }
 
@@ -98,7 +98,7 @@ func (p *site) restoreWithDD(t *testing.T, g *siteGuest) {
 	d := g.disks["vda"]
 	if d.image() != siteLUN {
 		g.forget(t)
-		g.commitDown(t, "vda", siteLUN)
+		p.commitDown(t, g, "vda", siteLUN)
 	}
 	p.disableForRestore(t, g)
 	p.holdOpen(t, p.lun.Name)

@@ -63,9 +63,11 @@ func (p *site) deepDisk(t *testing.T, g *siteGuest, images int) (string, *siteDi
 	return target, d
 }
 
-// discard deletes images that have left a chain.
-func (g *siteGuest) discard(t *testing.T, d *siteDisk, images ...string) {
-	g.sh(t, "rm -f %s", strings.Join(images, " "))
+// discard takes images out of a chain. Not every site deletes them.
+func (p *site) discard(t *testing.T, g *siteGuest, d *siteDisk, images ...string) {
+	if p.IntN(2) == 0 {
+		g.sh(t, "rm -f %s", strings.Join(images, " "))
+	}
 	d.images = slices.DeleteFunc(slices.Clone(d.images), func(image string) bool { return slices.Contains(images, image) })
 }
 
@@ -87,7 +89,7 @@ func (p *site) deleteExternal(t *testing.T, g *siteGuest) {
 	g.sh(t, "virsh snapshot-delete $VM external")
 	g.external = false
 	for _, target := range g.targets() {
-		g.discard(t, g.disks[target], g.disks[target].image())
+		p.discard(t, g, g.disks[target], g.disks[target].image())
 	}
 }
 
@@ -120,38 +122,38 @@ func (p *site) revert(t *testing.T, g *siteGuest) {
 }
 
 // commitDown merges all images above one into it.
-func (g *siteGuest) commitDown(t *testing.T, target, base string) {
+func (p *site) commitDown(t *testing.T, g *siteGuest, target, base string) {
 	d := g.disks[target]
 	g.sh(t, "virsh blockcommit $VM %s --base %s --active --pivot --wait", target, base)
-	g.discard(t, d, d.images[slices.Index(d.images, base)+1:]...)
+	p.discard(t, g, d, d.images[slices.Index(d.images, base)+1:]...)
 }
 
 func (p *site) commitActive(t *testing.T, g *siteGuest) {
 	target, d := p.deepDisk(t, g, 2)
-	g.commitDown(t, target, d.own()[p.IntN(len(d.own())-1)])
+	p.commitDown(t, g, target, d.own()[p.IntN(len(d.own())-1)])
 }
 
 // mergeInto commits the image above the nth one of a disk's own, while the guest writes further up.
-func (g *siteGuest) mergeInto(t *testing.T, target string, n int) {
+func (p *site) mergeInto(t *testing.T, g *siteGuest, target string, n int) {
 	d := g.disks[target]
 	g.sh(t, "virsh blockcommit $VM %s --top %s --base %s --wait", target, d.own()[n+1], d.own()[n])
-	g.discard(t, d, d.own()[n+1])
+	p.discard(t, g, d, d.own()[n+1])
 }
 
 func (p *site) mergeOldest(t *testing.T, g *siteGuest) {
 	target, _ := p.deepDisk(t, g, 4)
-	g.mergeInto(t, target, 0)
+	p.mergeInto(t, g, target, 0)
 }
 
 // mergeOnBusyServer delays only cmand, whose look at the new chain then takes seconds.
 func (p *site) mergeOnBusyServer(t *testing.T, g *siteGuest) {
 	target, _ := p.deepDisk(t, g, 3)
-	p.during(t, probesOnly+storageSlow, func() { g.mergeInto(t, target, 0) })
+	p.during(t, probesOnly+storageSlow, func() { p.mergeInto(t, g, target, 0) })
 }
 
 func (p *site) mergeMiddle(t *testing.T, g *siteGuest) {
 	target, d := p.deepDisk(t, g, 4)
-	g.mergeInto(t, target, 1+p.IntN(len(d.own())-3))
+	p.mergeInto(t, g, target, 1+p.IntN(len(d.own())-3))
 }
 
 func (p *site) abortCommit(t *testing.T, g *siteGuest) {
@@ -168,7 +170,7 @@ func (p *site) pull(t *testing.T, g *siteGuest) {
 	}
 	g.sh(t, "virsh blockpull $VM %s --wait%s", target, base)
 	g.request(t, target, "flush") // QEMU 7.2 keeps the tables of the pulled data in memory until the guest's next flush
-	g.discard(t, d, pulled...)
+	p.discard(t, g, d, pulled...)
 }
 
 func (p *site) resize(t *testing.T, g *siteGuest) {
@@ -202,6 +204,6 @@ func (p *site) moveDisk(t *testing.T, g *siteGuest) {
 	target, d := p.anyDisk(g, diskIsFile, func(d *siteDisk) bool { return !d.linked })
 	to := p.newImage(g, target, imageFormat(d.image()))
 	g.sh(t, "clusvcadm --move-disk vm:$VM --disk %s --to %s", target, to)
-	g.discard(t, d, d.images...)
+	p.discard(t, g, d, d.images...)
 	d.images = []string{to}
 }

@@ -60,7 +60,7 @@ func (g *siteGuest) eject(t *testing.T, target string, asked bool) {
 	awaitScript(t, g.on, fmt.Sprintf("! virsh domblklist %s | grep -w %s", g.name, target))
 }
 
-// detachAll removes the hot-plugged disks that meet all conditions, and deletes their images.
+// detachAll removes the hot-plugged disks that meet all conditions.
 func (p *site) detachAll(t *testing.T, g *siteGuest, conditions ...func(*siteDisk) bool) {
 	for _, target := range g.targets(conditions...) {
 		if target < "vdc" {
@@ -73,7 +73,7 @@ func (p *site) detachAll(t *testing.T, g *siteGuest, conditions ...func(*siteDis
 		detached := inBackground(t, g.on, command)
 		g.eject(t, target, true)
 		must(t, detached().Err())
-		g.discard(t, d, d.images...)
+		p.discard(t, g, d, d.images...)
 		delete(g.disks, target)
 	}
 }
