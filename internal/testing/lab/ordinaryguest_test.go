@@ -90,10 +90,9 @@ func (hw siteHardware) targets(conditions ...func(*siteDisk) bool) []string {
 	})
 }
 
-func diskIsShared(d *siteDisk) bool  { return !d.local }
-func diskIsLocal(d *siteDisk) bool   { return d.local }
-func diskIsDefined(d *siteDisk) bool { return d.defined }
-func diskIsFile(d *siteDisk) bool    { return d.images[0] != siteLUN }
+func diskIsShared(d *siteDisk) bool { return !d.local }
+func diskIsLocal(d *siteDisk) bool  { return d.local }
+func diskIsFile(d *siteDisk) bool   { return d.images[0] != siteLUN }
 
 // siteGuest is what the administrator and the users of a guest expect of it.
 type siteGuest struct {
