@@ -41,6 +41,14 @@ func (l *look) describes(disks []vmrecord.Disk) bool {
 	return slices.EqualFunc(l.disks, disks, func(a, b vmrecord.Disk) bool { return a.Source == b.Source && slices.Equal(a.Backing, b.Backing) })
 }
 
+// detachedFrom returns the disks that the guest has lost since the look. They get one more, because they may return.
+func (l *look) detachedFrom(live *domxml.Domain) []domxml.Disk {
+	if l.live == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(l.live.Disks), func(d domxml.Disk) bool { return live.DiskIndex(d.Target.Dev) >= 0 })
+}
+
 func (l *look) outdated(stat func(path string) readiness.FileState) bool {
 	for path, state := range l.watched {
 		if stat(path) != state {
@@ -64,7 +72,7 @@ func (h *Host) lookAt(guest guestImages, last *look) *look {
 		}
 	}
 	check := h.chainCheck(guest.live, last.chains, func(access func()) error { access(); return nil })
-	for _, d := range guest.live.Disks {
+	for _, d := range slices.Concat(guest.live.Disks, last.detachedFrom(guest.live)) {
 		if d.Durable() {
 			l.noteOverlays(check, d)
 		}

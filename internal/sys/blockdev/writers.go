@@ -38,7 +38,10 @@ func WritersExcept(ignored func(pid int) bool) map[string]int {
 // written returns the path of a descriptor in /proc if it is open for writing, or "".
 func written(link string) string {
 	path, _ := os.Readlink(link)
-	if info, err := os.Lstat(link); err != nil || info.Mode()&0o200 == 0 || !filepath.IsAbs(path) {
+	if !filepath.IsAbs(path) || path == os.DevNull {
+		return ""
+	}
+	if info, err := os.Lstat(link); err != nil || info.Mode()&0o200 == 0 {
 		return ""
 	}
 	return path
