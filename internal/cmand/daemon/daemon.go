@@ -29,6 +29,7 @@ import (
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/netlink"
@@ -231,6 +232,8 @@ type Options struct {
 	Multipaths func(context.Context) ([]storage.Multipath, error)
 	Links      func() (netlink.Links, error)
 	HostUses   diskuse.Survey
+	// CheckChains is hypervisor.Host.CheckChains. It may be nil.
+	CheckChains func(context.Context, domxml.Domain, vmrecord.Chains) error
 	// Rebooter runs the upgrade hooks and reboots this host.
 	Rebooter Rebooter
 	// ReadHookLog returns the end of the output of the upgrade hooks.
@@ -351,7 +354,8 @@ func New(o Options, config string) *Daemon {
 	}
 	d.executor.moves, d.executor.keptLocks, d.healthChecks.checkRecord = &d.diskMoves, o.KeptLocks, d.executor.checkRecord
 	d.healthChecks.replacements = d.replacements
-	d.executor.syncer, d.healthChecks.renew = &d.recordSyncer, d.renewRecord
+	d.executor.syncer, d.executor.checkChains, d.healthChecks.renew = &d.recordSyncer, o.CheckChains, d.renewRecord
+	d.healthChecks.usedByMember = d.startGuard.usedByMember
 	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	d.hardStops, d.deliveries = openHardStops(l, &o, d.history), deliveries{}

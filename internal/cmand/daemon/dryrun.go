@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
@@ -74,13 +75,17 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 	return answers, nil
 }
 
-// declines predicts from this node's record why a request would end with rgmanager.Done.Declined, or returns "".
+// declines predicts why the use of a VM's disks or this node's record would refuse a request, or returns "".
 func (h *healthChecks) declines(ctx context.Context, m *rgmanager.Manager, r rgmanager.Request) string {
 	svc := m.Conf().Service(r.Service)
 	now, _ := m.Ownership(r.Service)
 	restarts := now.Started && (r.Verb == cluster.Restart || r.Verb == cluster.Relocate)
 	if starts := restarts || now.Owner == 0 && r.Verb == cluster.Enable; !starts || svc == nil || svc.VM == nil {
 		return ""
+	}
+	// A start would wait for a flush.
+	if use := h.usedByMember(ctx, r.Service, restarts, ""); use != "" && !strings.HasSuffix(use, cluster.Flushing.By) {
+		return use
 	}
 	return done(h.checkRecord(ctx, m.Conf(), svc, r.Verb == cluster.Restart && now.Owner == h.self)).Error
 }

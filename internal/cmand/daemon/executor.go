@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 )
 
@@ -40,14 +41,15 @@ type Executor struct {
 	Log          func(text string, args ...any)          // logs routine messages
 	Warn         func(text string, args ...any)          // logs problems
 	Health       Health
-	DiskProgress func(service string, percent int)          // called frequently during the copy of a disk
-	guard        *startGuard                                // if nil, the disks of other VMs are not checked
-	moves        *diskMoves                                 // if nil, the members are not asked before a disk move pauses its guest
-	keptLocks    func(ctx context.Context, vm string) error // may be nil
-	mayWait      func(ctx context.Context) bool             // local.Core.StopsMayWait; if nil, all stop timeouts are exact
-	syncer       *recordSyncer                              // if nil, no record is renewed before a stop
-	meter        *meter                                     // if nil, node and VM sizes are not measured
-	vmLead       time.Duration                              // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
+	DiskProgress func(service string, percent int)                           // called frequently during the copy of a disk
+	guard        *startGuard                                                 // if nil, the disks of other VMs are not checked
+	moves        *diskMoves                                                  // if nil, the members are not asked before a disk move pauses its guest
+	keptLocks    func(ctx context.Context, vm string) error                  // may be nil
+	mayWait      func(ctx context.Context) bool                              // local.Core.StopsMayWait; if nil, all stop timeouts are exact
+	checkChains  func(context.Context, domxml.Domain, vmrecord.Chains) error // may be nil
+	syncer       *recordSyncer                                               // if nil, no record is renewed before a stop
+	meter        *meter                                                      // if nil, node and VM sizes are not measured
+	vmLead       time.Duration                                               // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }
 
 // findTime limits one query of the hypervisor.

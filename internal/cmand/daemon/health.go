@@ -29,6 +29,8 @@ type healthChecks struct {
 	diskRivals func(ctx context.Context, c *conf.Config, service string) []string
 	// checkRecord is Executor.checkRecord.
 	checkRecord func(ctx context.Context, c *conf.Config, svc *conf.Service, here bool) error
+	// usedByMember is startGuard.usedByMember.
+	usedByMember func(ctx context.Context, service string, runs bool, detached string) string
 	// renew is recordSyncer.renewRecord.
 	renew func(ctx context.Context, service string) (changed bool)
 	// keeper is Executor.keeper.

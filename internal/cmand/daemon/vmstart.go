@@ -48,6 +48,7 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 	if err != nil {
 		return notStarted{fmt.Errorf("cannot start VM %q: %w", svc.Name, err)}
 	}
+	record = x.followOverlays(ctx, svc, record)
 	if err := record.CheckEdits(a.Service); err != nil && a.Enables {
 		return declined{notStarted{err}}
 	}
@@ -69,6 +70,19 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 		x.guard.noteDisks(ctx, a.Service, record)
 	}
 	return err
+}
+
+// followOverlays lets the definition overrule the record where it names the newer overlay of a recorded disk.
+func (x *Executor) followOverlays(ctx context.Context, svc conf.Service, record vmrecord.Record) vmrecord.Record {
+	for _, d := range record.Replaced() {
+		if disk, err := domxml.ParseDisk(d.XML); err == nil && x.checkChains != nil {
+			refusal := x.checkChains(ctx, domxml.Domain{Name: svc.Name, Disks: []domxml.Disk{disk}}, record.Chains)
+			if errors.Is(refusal, vmrecord.NewerOverlay{Image: d.Source, Overlay: d.Outdated}) {
+				record = record.Following(d.Outdated)
+			}
+		}
+	}
+	return record
 }
 
 // withUnplugged returns the records to try before `record`, which get back the drives that the guest has lost. The first has

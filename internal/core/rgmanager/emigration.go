@@ -19,7 +19,7 @@ const (
 )
 
 var whyEmigrated = reason.Define("emigrated", "it was migrated away outside cluster control, and may be running on a host that is no member; "+
-	"migrate it back, or make sure that it is off and run 'clusvcadm -d {0}' and 'clusvcadm -e {0}'")
+	"migrate it back, or make sure that it is off and run 'clusvcadm -d {0}' and 'clusvcadm -e {0}'; that also holds if it was undefined outside cluster.conf")
 
 func (m *Manager) setEmigration(s *service, e emigration) {
 	m.setReturned(s, false)

@@ -187,16 +187,16 @@ func (t *Tracker) UserAmong(ctx context.Context, c *conf.Config, svc *conf.Servi
 }
 
 // Detached returns a VM with only one disk, given as a <disk> element, that its guest has lost. It also names another VM that has
-// that disk now: a managed one in any state, or another guest of this node.
+// that disk now, in any state: a managed one, or one that this node has defined.
 func (t *Tracker) Detached(ctx context.Context, c *conf.Config, service, element string) (vm VM, user string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 	vm = t.Of(ctx, c, service).Only(func(Image) bool { return false })
 	disk, _ := domxml.ParseDisk(element) // an invalid one has no image
 	vm.add(disk, func(image string) string { return t.resolve(ctx, image) })
-	conflicts := vm.Conflicts()
-	for _, other := range append(t.All(ctx, c, Cached), t.Unmanaged(ctx, c)...) {
-		if other.Service != service && conflicts(other) {
+	conflicts, managed := vm.Conflicts(), t.All(ctx, c, Cached)
+	for _, other := range slices.Concat(managed, Defined("", managed)) {
+		if other.Name != vm.Name && conflicts(other) {
 			return vm, cmp.Or(other.Service, other.Name)
 		}
 	}

@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -66,6 +67,28 @@ func (h *Host) followChains(ctx context.Context, c *conn, live *domxml.Domain, l
 			return fingerprint != base.Chains.Backing[path] || vmrecord.Merged(path, base.Disks, guest.disks) || inCommit(path, guest.disks, files.Writes)
 		})
 	}
+}
+
+// followUnseenCommits corrects the record of a stopped VM whose definition shows a commit that no cmand has recorded, as on a
+// host that was cut off. A shorter chain explains the changes beside the gap. A definition that names a backing file as the
+// disk counts only if that file has changed, because it may just be outdated.
+func followUnseenCommits(defined *domxml.Domain, r *vmrecord.Record) {
+	r.Chains.Backing = maps.Clone(r.Chains.Backing)
+	r.Disks = slices.DeleteFunc(r.Disks, func(d vmrecord.Disk) bool {
+		i := defined.DiskIndex(d.Target)
+		if i < 0 {
+			return false
+		}
+		now := vmrecord.Disk{Source: defined.Disks[i].Image()}
+		for _, b := range defined.Disks[i].Chain()[1:] {
+			now.Backing = append(now.Backing, b.Image())
+		}
+		if n := len(now.Backing); now.Source == d.Source && 0 < n && n < len(d.Backing) && now.Backing[n-1] == d.Backing[len(d.Backing)-1] {
+			maps.DeleteFunc(r.Chains.Backing, func(path, _ string) bool { return vmrecord.Merged(path, []vmrecord.Disk{d}, []vmrecord.Disk{now}) })
+		}
+		recorded := r.Chains.Backing[now.Source]
+		return slices.Contains(d.Backing, now.Source) && recorded != "" && recorded != cmp.Or(readiness.Fingerprint(now.Source), recorded)
+	})
 }
 
 // watchImages reports each running VM whose Chains have changed. libvirt does not know what other programs do beside a disk.

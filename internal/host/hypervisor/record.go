@@ -65,6 +65,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 			if live, err = domxml.Open(local.Definition); err != nil {
 				return local, err
 			}
+			followUnseenCommits(&live.Domain, &local.Record)
 		} else {
 			h.followChains(ctx, c, &live.Domain, &local, base)
 		}

@@ -56,6 +56,19 @@ func (r Record) Replaced() []Disk {
 	})
 }
 
+// Following returns the record for a start on a former image that is newer again than the one that the VM last ran on. A nightly
+// snapshot often has the same name each time.
+func (r Record) Following(image string) Record {
+	r.File.Former = slices.DeleteFunc(slices.Clone(r.File.Former), func(former string) bool { return former == image })
+	r.Disks = slices.Clone(r.Disks)
+	for i, d := range r.Disks {
+		if d.Outdated == image {
+			r.Disks[i].Outdated, r.Disks[i].Reverted = "", false
+		}
+	}
+	return r
+}
+
 // CheckEdits returns an error if a start would overrule an edit that names a former image. The administrator who
 // has asked for that start might then delete the image that is in use.
 func (r Record) CheckEdits(service string) error {

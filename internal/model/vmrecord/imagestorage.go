@@ -98,7 +98,7 @@ func Remedy(service string, err error) string {
 	case errors.As(err, new(NewerOverlay)):
 		return "start the node that ran the VM last, or name the snapshot in the definition, or, only to discard its writes, run: " + MovedCommand(service)
 	case errors.As(err, new(OtherBacking)):
-		return "put the former file back, or, only if this one has the same data, run: " + MovedCommand(service)
+		return "put the former file back, or start the node that has merged a snapshot into it, or, only if it has the same data or that snapshot, run: " + MovedCommand(service)
 	case errors.As(err, new(Template)):
 		return "give the VM a copy of that file, or, only if the other VM no longer needs it, run: " + MovedCommand(service)
 	case errors.As(err, new(LocalCopy)):

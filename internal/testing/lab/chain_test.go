@@ -152,7 +152,9 @@ func TestRescuedSnapshot(t *testing.T) {
 	web, file := p.guests[0], sharePath("pair")+"/web.xml"
 	shell(t, p.host1, "virsh dumpxml web >"+file+" && virsh undefine web")
 	p.guests = nil
+	favoured := []writer{p.add(t, writer{name: "one"}), p.add(t, writer{name: "two"})} // the witness chooses their host
 	p.form(t)
+	p.place(t, p.host2, favoured...)
 	shell(t, p.host1, "ccs --addvm web autostart=0 xmlfile="+file+" --activate")
 	p.place(t, p.host1, web)
 	setBMCs(t, false, p.host1)

@@ -82,13 +82,13 @@ func TestHotPluggedDiskOfALostHost(t *testing.T) {
 	awaitScript(t, p.host2, "! clustat --json | grep 'started without'")
 }
 
-// TestUnpluggedDisk restarts a guest that has lost three defined disks. Only one of them is still there and unused.
+// TestUnpluggedDisk restarts a guest that has lost five defined disks. Only one of them is still there and unused.
 func TestUnpluggedDisk(t *testing.T) {
 	prereq.Long(t)
 	p := witnessPairIn(t, rack(t, 2, programs(t)...))
 	image := func(name string) string { return sharePath("pair") + "/" + name + ".raw" }
 	disks := "<controller type='scsi' model='virtio-scsi'/>" // the guest need not agree to the removal of such a disk
-	for i, name := range []string{"free", "deleted", "given", "written"} {
+	for i, name := range []string{"free", "deleted", "given", "written", "lent"} {
 		shell(t, p.host1, "truncate -s 1M "+image(name))
 		disks += fmt.Sprintf("<disk type='file'><source file='%s'/><target dev='sd%c' bus='scsi'/></disk>", image(name), 'b'+i)
 	}
@@ -96,8 +96,9 @@ func TestUnpluggedDisk(t *testing.T) {
 	p.form(t)
 	p.place(t, p.host1, web)
 	p.place(t, p.host2, other)
-	shell(t, p.host1, "set -e; for d in b c d e; do virsh detach-disk web sd$d --live; done; clusvcadm --sync vm:web; rm "+image("deleted"))
+	shell(t, p.host1, "set -e; for d in b c d e f; do virsh detach-disk web sd$d --live; done; clusvcadm --sync vm:web; rm "+image("deleted"))
 	shell(t, p.host2, "virsh attach-disk other "+image("given")+" vdb && clusvcadm --sync vm:other; exec 3<>"+image("written")+"; sleep 600 >/dev/null 2>&1 &")
+	shell(t, p.host1, "sed 's,<name>other,<name>stranger,; s,other.img,lent.raw,' /root/other.xml | virsh define /dev/stdin")
 
 	shell(t, p.host1, "clusvcadm -R vm:web")
 	p.awaitGuests(t, p.host1, web)

@@ -2,7 +2,9 @@ package lab
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -131,4 +133,31 @@ func TestCrowdedShare(t *testing.T) {
 	p.share.set(t, probesOnly+storageSlow, p.Hosts...)
 	p.place(t, p.host1, p.guests...)
 	shell(t, p.host1, "clusvcadm -R vm:web")
+}
+
+// TestChainsOfAReturningHost changes chains where cmand cannot see it. The guests wait for that host, and continue when it returns.
+func TestChainsOfAReturningHost(t *testing.T) {
+	prereq.Long(t)
+	p := witnessPairIn(t, rack(t, 2, programs(t)...))
+	for _, name := range []string{"nightly", "merged", "pivoted"} {
+		p.add(t, writer{name: name})
+	}
+	p.form(t)
+	p.place(t, p.host1, p.guests...)
+	shell(t, p.host1, "set -e\n"+threeSnapshots("merged")+threeSnapshots("pivoted")+snapshotTo("nightly", "nightly.night")+"; clusvcadm --sync vm:nightly\n"+
+		commitOverlay("nightly")+"; clusvcadm --sync vm:nightly; rm "+sharePath("pair")+"/nightly.night")
+	p.host1.Signal(syscall.SIGSTOP, Named("cmand"))
+	shell(t, p.host1, "set -e\n"+mergeOldest("merged")+commitOverlay("pivoted")+"\n"+snapshotTo("nightly", "nightly.night")+`
+sleep 2; for vm in nightly merged pivoted; do virsh suspend $vm; done # these guests never flush, so QEMU must`)
+	must(t, p.host1.PowerOff())
+	cut := time.Now()
+	awaitStatus(t, p.host2, "later writes in its snapshot")
+
+	p.bringUp(t, p.host1)
+	for _, w := range p.guests {
+		first, all := w.awaitWrite(t, witnessDeadline, cut, nil), w.arrivals(t)
+		if last := all[slices.Index(all, first)-1]; first.boot != 2 || first.count != last.count+1 {
+			t.Errorf("%s continues with %+v after %+v", w.name, first, last)
+		}
+	}
 }

@@ -101,6 +101,7 @@ func TestHiddenWriterOfADisk(t *testing.T) {
 				shell(t, p.host2, release)
 				return
 			}
+			wantFailure(t, p.host1, "clusvcadm --dry-run -e vm:web", use.cause)
 			wantFailure(t, p.host1, "clusvcadm -e vm:web; clustat --history vm:web | tail -n 3; false", use.cause)
 			if n := len(p.host1.Processes(QEMU("web"))) + len(p.host2.Processes(QEMU("web"))); n > 0 {
 				t.Fatal("the guest runs")
