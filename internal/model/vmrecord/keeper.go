@@ -79,9 +79,12 @@ func (k Keeper) Definition(svc *conf.Service) string {
 	return k.newest(svc).Definition
 }
 
-// NeedsDefinition reports whether a VM that is off has a definition in libvirt, unless somebody has removed that.
+// NeedsDefinition reports whether a VM that is off has a definition in libvirt, unless somebody has removed that. A VM that
+// was renamed has it under its new name, which Prepare explains.
 func (k Keeper) NeedsDefinition(svc *conf.Service) bool {
-	return svc.VM.XMLFile == "" && svc.VM.Path == "" && !k.newest(svc).Transient
+	c := k.newest(svc)
+	renamed := k.Store.otherName(svc.FullName(), fingerprint{UUID: c.UUID}, c.Version) != ""
+	return svc.VM.XMLFile == "" && svc.VM.Path == "" && !c.Transient && !renamed
 }
 
 // newest returns the newest stored generation, or an empty Copy if that is unreadable.
