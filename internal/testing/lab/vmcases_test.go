@@ -220,7 +220,8 @@ test "$(virsh -q domblklist moved | xargs; virsh -q checkpoint-list moved)" = "h
 
 // localDisk leaves host1 powered off.
 func (c *vmCluster) localDisk(t *testing.T) {
-	inShared(t, c.host1, "truncate -s 1M /var/tmp/local.raw; virsh attach-disk commit /var/tmp/local.raw vdb; clusvcadm --sync commit")
+	newShare(t, "spare").mount(t, c.host1) // a missing mount prevents the start without the disk
+	inShared(t, c.host1, "clusvcadm -R vm:commit; truncate -s 1M /srv/spare/local.raw; virsh attach-disk commit /srv/spare/local.raw vdb; clusvcadm --sync commit")
 	must(t, c.host1.PowerOff())
 	awaitScript(t, c.host2, `clustat --history -s vm:commit | grep "local.raw.*clusvcadm -d vm:commit"`)
 	run(t, c.host2, "clusvcadm", "-d", "vm:commit")
