@@ -56,7 +56,7 @@ func (d *siteDisk) own() []string {
 	return d.images
 }
 
-// imageFormat goes by the name of an image.
+// imageFormat derives the format of an image from its name.
 func imageFormat(image string) string {
 	if strings.HasSuffix(image, ".qcow2") {
 		return "qcow2"
