@@ -224,7 +224,7 @@ install: build ## install on this host or under DESTDIR
 	install -D -m 644 -t $(SYSTEMD)/libvirt-guests.service.d contrib/systemd/libvirt-guests.service.d/*
 	for u in lvmlockd lvmlocks; do install -D -m 644 -t $(SYSTEMD)/$$u.service.d contrib/systemd/lvmlockd.service.d/*; done
 	for u in cmand ssh sshd; do install -d $(SYSTEMD)/$$u.service.wants && ln -sf ../ricci.service $(SYSTEMD)/$$u.service.wants; done
-	for l in cman rgmanager; do ln -sf cmand.service $(SYSTEMD)/$$l.service; done
+	ln -sf cmand.service $(SYSTEMD)/cman.service
 	install -D -m 644 contrib/systemd/cmand.sysusers $(DESTDIR)/usr/lib/sysusers.d/cmand.conf
 	install -D -m 644 contrib/systemd/cmand.tmpfiles $(DESTDIR)/usr/lib/tmpfiles.d/cmand.conf
 	install -D -m 644 -t $(DESTDIR)/usr/lib/firewalld/services contrib/firewalld/*

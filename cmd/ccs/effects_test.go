@@ -37,7 +37,7 @@ func TestStoppedServicesAreNamed(t *testing.T) {
 			if exit := c.run(t.Context(), append([]string{"-h", "n1"}, strings.Fields(tc.args)...)); exit != 0 {
 				t.Fatalf("exit status %d: %s%s", exit, &out, &stderr)
 			}
-			if got := strings.Count(stderr.String(), "warning: vm:vm2 removed (WILL BE STOPPED on n2; to keep it running, use ccs --releasevm vm2)\n") == 1; got != tc.warns {
+			if got := strings.Count(stderr.String(), "warning: vm:vm2 removed (left running on n2, unmanaged and without failover)\n") == 1; got != tc.warns {
 				t.Errorf("it warns: %v; want %v:\n%s", got, tc.warns, &stderr)
 			}
 		})

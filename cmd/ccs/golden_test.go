@@ -277,7 +277,7 @@ func (h *fakeHost) validate(ctx context.Context, text string) conf.Faults {
 	p := confcheck.Proposal{Next: next, Status: &h.now}
 	if !slices.Contains(h.down, h.name) {
 		p.Active, _ = conf.Parse("active", []byte(h.active))
-		p.Forecast, _ = wiretest.Forecast(h.active, h.now.Services, next.Bytes(), "")
+		p.Forecast, _ = wiretest.Forecast(h.active, h.now.Services, next.Bytes())
 	}
 	findings, effects := confcheck.Remote.Check(ctx, p)
 	return append(findings, effects...)

@@ -213,7 +213,7 @@ func (m *shellHost) status(ctx context.Context) (cluster.Status, cluster.VoteTab
 }
 
 func (m *shellHost) start(ctx context.Context, enable bool) error {
-	script := "systemctl start cmand.service"
+	script := "systemctl start cmand.service rgmanager.service"
 	if enable {
 		script += " && systemctl --quiet enable cmand.service"
 	}

@@ -34,12 +34,13 @@ type keyState struct {
 	keyPair
 	node    string
 	file    string
-	running bool // cmand is running
+	member  bool // cmand answers
+	running bool // cmand may be running, if only to fail for lack of the key
 	hasRun  bool // cmand has run before
 }
 
 // shareKey gives the cluster's corosync key to the nodes that have none. A new cluster gets
-// a random key. No key is ever overwritten, and a running node is never changed.
+// a random key. No key is ever overwritten, and a member is never changed.
 func (c *command) shareKey(ctx context.Context, nodes []string, text string) error {
 	doc, err := conf.Parse(defaultFile, []byte(text))
 	if err != nil {
@@ -65,7 +66,7 @@ func (c *command) shareKey(ctx context.Context, nodes []string, text string) err
 	source := keySource(states, complete)
 	for _, s := range states {
 		switch {
-		case s.keyPair == source.keyPair || s.running:
+		case s.keyPair == source.keyPair || s.member || s.running && s.exists():
 		case s.exists():
 			c.warn("the corosync key %s on %s differs from that of %s; remove the wrong one and run ccs_sync", s.file, s.node, source.node)
 		default:
@@ -82,9 +83,10 @@ func (c *command) shareKey(ctx context.Context, nodes []string, text string) err
 // cmand has never run on any node, and the list covers all nodes (`complete` is true).
 func keySource(states []keyState, complete bool) keyState {
 	for _, preferred := range []func(keyState) bool{
-		func(s keyState) bool { return s.running },
+		func(s keyState) bool { return s.member },
+		func(s keyState) bool { return s.running && s.exists() },
 		func(s keyState) bool { return s.hasRun && s.exists() },
-		func(s keyState) bool { return s.hasRun },
+		func(s keyState) bool { return s.running || s.hasRun },
 		keyState.exists,
 	} {
 		if i := slices.IndexFunc(states, preferred); i >= 0 {
@@ -115,7 +117,8 @@ func (m *shellHost) readKeys(ctx context.Context, file string) (keyState, error)
 	if err := cmp.Or(err, activeErr, pendingErr); err != nil {
 		return keyState{}, fmt.Errorf("cannot read %s: %w", file, err)
 	}
-	return keyState{keyPair: keyPair{string(active), string(pending)}, file: file, running: mayRun(ctx, m), hasRun: hasRun == "yes"}, nil
+	_, _, err = m.status(ctx)
+	return keyState{keyPair: keyPair{string(active), string(pending)}, file: file, member: err == nil, running: !errors.Is(err, errDown), hasRun: hasRun == "yes"}, nil
 }
 
 // mayRun reports whether cmand may be running on h. A host that does not respond counts as running.

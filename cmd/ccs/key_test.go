@@ -116,7 +116,7 @@ func TestKeyDistribution(t *testing.T) {
 }
 
 func TestRunningNodeDecidesTheKey(t *testing.T) {
-	states := []keyState{{node: "reused", hasRun: true, keyPair: keyPair{active: "old"}}, {node: "member", running: true}}
+	states := []keyState{{node: "reused", hasRun: true, keyPair: keyPair{active: "old"}}, {node: "retrying", running: true}, {node: "member", member: true, running: true}}
 	if source := keySource(states, true); source.node != "member" || source.exists() {
 		t.Errorf("source = %+v", source)
 	}

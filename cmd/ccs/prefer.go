@@ -48,7 +48,7 @@ func (c *command) preferNode(ctx context.Context, service string) error {
 // startedByUpdate describes the services that an administrator has stopped, and that an update starts. Without a
 // forecast, it may start any of them.
 func (l *live) startedByUpdate(ctx context.Context, next []byte) (warnings []string) {
-	forecast, err := l.client.Forecast(ctx, next, "")
+	forecast, err := l.client.Forecast(ctx, next)
 	for _, s := range l.state.Services {
 		starts := err != nil || slices.ContainsFunc(forecast, func(i cluster.Impact) bool { return i.Service == s.Name && i.To != "" })
 		if s.State == cluster.Stopped && s.Incident == nil && starts {

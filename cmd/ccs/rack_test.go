@@ -303,10 +303,10 @@ func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
 	return answer, err
 }
 
-func (r *rack) Forecast(_ context.Context, text []byte, released string) ([]cluster.Impact, error) {
+func (r *rack) Forecast(_ context.Context, text []byte) ([]cluster.Impact, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return wiretest.Forecast(r.active(), r.services, text, released)
+	return wiretest.Forecast(r.active(), r.services, text)
 }
 
 func (r *rack) Objections(context.Context, []byte) ([]string, error) { return r.objections, nil }

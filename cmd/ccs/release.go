@@ -20,7 +20,7 @@ func (c *command) releaseVM(ctx context.Context, name string) error {
 		return fmt.Errorf("cannot release %s: %w", service, err)
 	}
 	next, _ := backup.WithoutVM(l.text, name) // the release reports that error
-	forecast, _ := l.client.Forecast(ctx, next, service)
+	forecast, _ := l.client.Forecast(ctx, next)
 	released, err := l.client.Release(ctx, service)
 	refusal, isRefusal := errors.AsType[*wire.Refusal](err)
 	switch {
@@ -38,7 +38,7 @@ func (c *command) releaseVM(ctx context.Context, name string) error {
 	if advice := l.state.Service(service).AfterRelease(); advice != "" {
 		fmt.Fprintln(c.stderr, advice)
 	}
-	for _, other := range conf.Consequences(nil, forecast) {
+	for _, other := range conf.OtherConsequences(service, forecast) {
 		c.hint("%s", other)
 	}
 	return nil

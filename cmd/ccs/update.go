@@ -292,7 +292,7 @@ func (c *command) effects(ctx context.Context, cmand *wire.Client, active, next 
 		return nil
 	}
 	agents, _, _ := resource.Known(ctx, c.agents) // without them, a changed service is described in less detail
-	forecast, _ := cmand.Forecast(ctx, next, "")  // the lines say if there is none
+	forecast, _ := cmand.Forecast(ctx, next)      // the lines say if there is none
 	for _, one := range conf.Consequences(resource.Diff(agents, before, after), forecast) {
 		lines = append(lines, one.String())
 	}

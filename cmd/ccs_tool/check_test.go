@@ -295,7 +295,7 @@ func TestCheckBesideARunningCluster(t *testing.T) {
 			result{"c:3:76: error: <totem secauth>: using off instead of on takes effect only when all nodes have been stopped: stop the cluster, copy the file to every node, then start the cluster\nc: has errors and cannot be applied\n", "", 1}},
 		{"a node's votes are no matter of services", strings.Replace(next, "<rm>", `<rm max_starts="1">`, 1), result{stdout: "c: is valid\n"}},
 		{"machines", strings.NewReplacer(`<vm name="db"/>`, `<vm name="new"/>`, `path="/a"`, `path="/b" recovery="relocate"`).Replace(next), result{stdout: "" +
-			"c: warning: vm:db removed (WILL BE STOPPED on node2; to keep it running, use ccs --releasevm db)\n" +
+			"c: warning: vm:db removed (left running on node2, unmanaged and without failover)\n" +
 			"c:12:9: advice: vm:web: recovery restart -> relocate (applies immediately; keeps running on node1)\n" +
 			"c:12:9: advice: vm:web: path /a -> /b (applies at the next start; keeps running on node1)\n" +
 			"c:13:9: advice: vm:new added (will be started, or left running if it already runs)\n" +
@@ -323,9 +323,9 @@ func TestDiffCommand(t *testing.T) {
 			result{"cman: two_node 1 -> 0\ncman: expected_votes 1 -> (none)\nnode node4 added\nfencedevice bmc: passwd changed\n" +
 				"vm:db: autostart 1 -> 0 (applies immediately; keeps running on node2)\nvm:db: migrate live -> pause (applies at the next migration; keeps running on node2)\n" +
 				"vm:x added (not started because autostart is 0; left running if it already runs)\n", "", 1}},
-		{"a machine that runs is removed", strings.Replace(next, `<vm name="db"/>`, "", 1), beside, result{"vm:db removed (WILL BE STOPPED on node2; to keep it running, use ccs --releasevm db)\n", "", 1}},
+		{"a machine that runs is removed", strings.Replace(next, `<vm name="db"/>`, "", 1), beside, result{"vm:db removed (left running on node2, unmanaged and without failover)\n", "", 1}},
 		{"a frozen one is", strings.Replace(next, `<vm name="db"/>`, "", 1), frozen,
-			result{"vm:db removed (left running on node2 and no longer managed, because it is frozen)\n", "", 1}},
+			result{"vm:db removed (left running on node2, unmanaged and without failover)\n", "", 1}},
 		{"one that is off is", strings.Replace(next, `<vm name="db"/>`, "", 1), nil, result{"vm:db removed (not running)\n", "", 1}},
 		{"the version was not raised", strings.Replace(fine, `<vm name="db"/>`, "", 1), nil,
 			result{"vm:db removed (not running)\n", "ccs_tool: c has config_version 7 and the active version is 7; increase it before updating\n", 1}},
@@ -379,7 +379,7 @@ func TestRollback(t *testing.T) {
 		t.Errorf("cmand was sent %q; want %q", got, want)
 	}
 	f = serve()
-	want = result{stdout: "vm:db removed (WILL BE STOPPED on node2; to keep it running, use ccs --releasevm db)\n"}
+	want = result{stdout: "vm:db removed (left running on node2, unmanaged and without failover)\n"}
 	for _, option := range []string{"-n", "--dry-run"} {
 		if got := checked(t, fine, f, "rollback", option, "5"); got != want || len(f.took) > 0 {
 			t.Errorf("rollback %s 5 = %+v; want %+v, and no update", option, got, want)

@@ -40,7 +40,7 @@ func (c *command) compare(q options, doc *conf.Document) int {
 	if len(changes) == 0 {
 		return 0
 	}
-	forecast, _ := c.client.Forecast(q.ctx, doc.Bytes(), "") // the lines say if there is none
+	forecast, _ := c.client.Forecast(q.ctx, doc.Bytes()) // the lines say if there is none
 	for _, line := range conf.Consequences(changes, forecast) {
 		fmt.Fprintln(c.stdout, line)
 	}

@@ -219,6 +219,6 @@ func TestFirstWord(t *testing.T) {
 	}
 }
 
-func (f *fakeCmand) Forecast(_ context.Context, text []byte, released string) ([]cluster.Impact, error) {
-	return wiretest.Forecast(f.running, f.services, text, released)
+func (f *fakeCmand) Forecast(_ context.Context, text []byte) ([]cluster.Impact, error) {
+	return wiretest.Forecast(f.running, f.services, text)
 }

@@ -59,9 +59,10 @@ type jsonMember struct {
 	Capacity    *cluster.Capacity `json:"capacity,omitempty"`
 	Restarting  bool              `json:"restarting,omitempty"` // the members wait for its cmand to restart
 
-	Flapping      bool                  `json:"flapping,omitempty"`
-	BootConflicts cluster.BootConflicts `json:"boot_conflicts,omitempty"`
-	OlderConfig   cluster.OlderConfig   `json:"older_config,omitzero"`
+	Flapping       bool                  `json:"flapping,omitempty"`
+	BootConflicts  cluster.BootConflicts `json:"boot_conflicts,omitempty"`
+	OlderConfig    cluster.OlderConfig   `json:"older_config,omitzero"`
+	ManagerStopped bool                  `json:"rgmanager_stopped,omitempty"`
 }
 
 type jsonService struct {
@@ -214,7 +215,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 		if opts.member == nil || *opts.member == m.Name {
 			member = &entry{Member: m}
 			d.Members = append(d.Members, jsonMember{m.Name, m.ID, m.Online, m.Local, m.Configured, m.Manager, m.Master, m.QuorumDevice, m.Drained, m.Problem, m.ClockOffset, m.Storage, m.Capacity, m.Restarting,
-				m.Flapping, m.BootConflicts, m.OlderConfig})
+				m.Flapping, m.BootConflicts, m.OlderConfig, m.ManagerStopped})
 		}
 	}
 	var service *cluster.Service

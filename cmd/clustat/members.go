@@ -51,7 +51,7 @@ func newView(st cluster.Status, opts options) view {
 		e := &v.entries[i]
 		e.Local = e.Local && !local
 		local = local || e.Local
-		if !v.complete || st.Manager.MemberRefusal != cluster.Success || e.ID == 0 {
+		if !v.complete || st.Manager.MemberRefusal != cluster.Success || e.ID == 0 || e.ManagerStopped {
 			e.Manager = false
 		}
 		e.Master = e.Master && e.Manager

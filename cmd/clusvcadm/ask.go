@@ -101,6 +101,7 @@ func known(st cluster.Status, name string) string {
 
 // explain prints the reason for a failure, and the guests that were destroyed.
 func (c *command) explain(answer wire.Answer) {
+	fmt.Fprint(c.stderr, answer.Warnings)
 	if answer.Declined || answer.Destroyed {
 		fmt.Fprintln(c.stderr, answer.Problem)
 	} else if answer.Problem != "" && answer.Result != cluster.Success {

@@ -53,6 +53,7 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 		}
 	}
 	c.drained(a, answer, name)
+	fmt.Fprint(c.stderr, answer.Warnings)
 	if was := m.idle(); was != "" && answer.Result == cluster.Success {
 		c.hint("Nothing has changed: %s was %s.", name, was)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -177,7 +178,7 @@ func serve(t *testing.T, b wire.Backend) { wiretest.Serve(t, b, true) }
 // fixed is root's command in the form of 3.1.8, on the socket that
 // CMAND_SOCKET names.
 func fixed() *command {
-	return &command{client: wire.New(""), version: "9", compat: compatOf(cluster.Release318), root: true, timeout: 5 * time.Second}
+	return &command{client: wire.New(""), version: "9", compat: compatOf(cluster.Release318), root: true, timeout: 5 * time.Second, stderr: io.Discard}
 }
 
 func clusvcadm(args ...string) result { return runAs(fixed(), args...) }

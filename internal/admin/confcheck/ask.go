@@ -63,7 +63,7 @@ func proposal(ctx context.Context, cmand *wire.Client, doc *conf.Document) Propo
 	if st, err := cmand.Status(ctx); err == nil {
 		p.Status = &st
 	}
-	p.Forecast, _ = cmand.Forecast(ctx, doc.Bytes(), "") // without one, nothing is promised
+	p.Forecast, _ = cmand.Forecast(ctx, doc.Bytes()) // without one, nothing is promised
 	return p
 }
 

@@ -77,7 +77,6 @@ var mistakes = map[conf.Severity][]struct{ from, to, want string }{
 		{`timeout="30"`, `timeout="30000ms"`, "is read as 1800000 seconds"},
 		{`timeout="30"`, `depth="5"`, "no depth 5"},
 		{`no_kill="1"`, `no_kill="1 "`, `no_kill "1 " is not a boolean`},
-		{`no_kill="1"`, `__max_failures="3"`, "__max_failures is ignored"},
 		{`force_unmount="1"`, `force_unmount="y"`, `force_unmount "y" is not a boolean`},
 		{`subtree="1"`, `subtree="true"`, `__independent_subtree "true"`},
 		{`timeouts="1"`, `timeouts="on"`, `__enforce_timeouts "on"`},

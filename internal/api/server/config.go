@@ -65,7 +65,7 @@ func serveForecast(f wire.Forecaster, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, unreadable(err)
 	}
-	return f.Forecast(r.Context(), text, r.URL.Query().Get("release"))
+	return f.Forecast(r.Context(), text)
 }
 
 // serveConfigHistory lists the configurations that have been active.

@@ -38,6 +38,7 @@ func routes() []route {
 		{"GET", wire.DetailsPath, wire.Inspect, 0, inspecting(serveDetails)},
 		{"GET", wire.AddressesPath, wire.Operate, 0, inspecting(serveAddresses)},
 		{"POST", wire.ReleasePath, wire.Configure, maxRequest, inspecting(serveRelease)},
+		{"POST", wire.ManagerPath, wire.Configure, maxRequest, inspecting(serveManager)},
 		{"POST", wire.HoldPath, wire.Operate, maxRequest, inspecting(serveHold)},
 		{"POST", wire.BackupPath, wire.Configure, maxRequest, inspecting(serveBackup)},
 		{"POST", wire.MoveDiskPath, wire.Configure, maxRequest, inspecting(serveMoveDisk)},
@@ -124,6 +125,19 @@ func serveCounters(b wire.Backend, r *http.Request) (any, error) { return b.Coun
 //	< 200 {"result":0,"owner":2}
 func serveAct(b wire.Backend, r *http.Request, a wire.Action) (any, error) {
 	return b.Act(r.Context(), a)
+}
+
+// serveManager stops or starts this node's rgmanager.
+//
+//	> POST /v1/rgmanager
+//	> {"stop":true}
+//	< 200 {"result":0}
+func serveManager(b wire.ManagerSwitch, r *http.Request) (any, error) {
+	var req wire.ManagerRequest
+	if err := decode(r.Body, &req); err != nil {
+		return nil, err
+	}
+	return b.SwitchManager(r.Context(), req)
 }
 
 // serveAbort aborts a migration.

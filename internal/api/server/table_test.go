@@ -115,7 +115,7 @@ func TestEachRequestTakesItsRight(t *testing.T) {
 		"GET /v1/status": wire.Inspect, "GET /v1/right": wire.Inspect, "GET /v1/events": wire.Inspect, "GET /v1/membership": wire.Inspect, "GET /v1/history": wire.Inspect, "GET /v1/counters": wire.Inspect, "GET /v1/candidates": wire.Inspect, "GET /v1/config/history": wire.Inspect,
 		"GET /v1/hard-stops": wire.Inspect, "POST /v1/deliveries": wire.Configure,
 		"GET /v1/protection": wire.Inspect, "GET /v1/whatif": wire.Operate, "GET /v1/disks": wire.Inspect, "GET /v1/config/outline": wire.Inspect,
-		"GET /v1/details": wire.Inspect, "GET /v1/addresses": wire.Operate, "POST /v1/services/release": wire.Configure,
+		"GET /v1/details": wire.Inspect, "GET /v1/addresses": wire.Operate, "POST /v1/services/release": wire.Configure, "POST /v1/rgmanager": wire.Configure,
 		"GET /v1/console": wire.Operate, "GET /v1/console/viewers": wire.Operate, "GET /v1/reboot/log": wire.Configure,
 		"GET /v1/usage": wire.Inspect, "GET /v1/screenshot": wire.Operate, "POST /v1/services/preview": wire.Operate,
 		"POST /v1/services/act": wire.Operate, "POST /v1/migrations/abort": wire.Operate, "POST /v1/fence/rehearse": wire.Operate,

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"context"
-	"net/url"
 	"time"
 
 	"fangnetz/internal/model/cluster"
@@ -42,10 +41,10 @@ const ForecastPath = "/v1/config/forecast"
 
 // Forecaster is a [Backend] that forecasts an update of cluster.conf.
 type Forecaster interface {
-	Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error)
+	Forecast(ctx context.Context, text []byte) ([]cluster.Impact, error)
 }
 
-// Forecast asks what an update would do to each service. `released` names a VM that the update releases, if any.
-func (c *Client) Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error) {
-	return askWithin[[]cluster.Impact](ctx, c, DryRunTime, "POST", ForecastPath+"?release="+url.QueryEscape(released), text)
+// Forecast asks what an update would do to each service.
+func (c *Client) Forecast(ctx context.Context, text []byte) ([]cluster.Impact, error) {
+	return askWithin[[]cluster.Impact](ctx, c, DryRunTime, "POST", ForecastPath, text)
 }

@@ -64,6 +64,7 @@ type ManualStart struct {
 	Rivals    []string `json:"rivals,omitempty"`    // other services that have one of its disks
 	Incoming  bool     `json:"incoming,omitempty"`  // libvirt has announced a migration of the domain
 	Arrives   bool     `json:"arrives,omitempty"`   // the question is about that migration, and not about a start
+	Released  bool     `json:"released,omitempty"`  // the VM has left cluster.conf
 	Borrows   bool     `json:"borrows,omitempty"`   // the objection does not apply while all rivals are disabled
 }
 

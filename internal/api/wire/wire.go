@@ -117,6 +117,8 @@ type Answer struct {
 	Declined bool `json:"declined,omitempty"`
 	// Destroyed is set if Problem names a guest that was switched off hard. clusvcadm then always prints Problem.
 	Destroyed bool `json:"destroyed,omitempty"`
+	// Warnings has a line for each definition that the action has dropped. clusvcadm always prints them.
+	Warnings string `json:"warnings,omitempty"`
 }
 
 // Code classifies a [Refusal].

@@ -54,7 +54,7 @@ func Run(args []string, unchecked, stderr io.Writer) int {
 		},
 		Commands: []*cli.Command{reloadCommand(&p, unchecked), simulate.Command(stdout, stderr, misused), doctorCommand(&p, stdout), recordCommand(&p, stdout), arbiterSetupCommand(&p, unchecked),
 			reportCommand(&p, stdout, stderr), storageCommand(&p, stdout), watchdogCommand(stderr), standInCommand(&p, stderr), qdiskdCommand(&p, stdout, stderr), probeCommand(&p, stdout), relayCommand(unchecked),
-			hooksCommand(&p), backupCommand(&p), guardCommand(&p, unchecked), listenCommand(&p, stdout), routesCommand(stdout), redfishCommand(stdout)},
+			hooksCommand(&p), managerCommand(&p, stderr), backupCommand(&p), guardCommand(&p, unchecked), listenCommand(&p, stdout), routesCommand(stdout), redfishCommand(stdout)},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {

@@ -143,6 +143,11 @@ func describeLastRun(stdout io.Writer, p paths, service string) {
 // admitStart returns an error if libvirt must not start a domain. libvirt passes the text on to its client.
 func admitStart(ctx context.Context, p paths, name, definition string, incoming bool) (refusal error) {
 	guard := startGuard(p)
+	for _, released := range guard.ReleasedAs(name, definition) {
+		if err := admitReleased(ctx, p, name, released); err != nil && !guard.TakeOverride(name) {
+			return err
+		}
+	}
 	start := guard.Examine(name, definition)
 	if start == nil {
 		return nil
@@ -170,6 +175,21 @@ func admitStart(ctx context.Context, p paths, name, definition string, incoming 
 		h.RefreshVolumes(ctx, name, domain.Images())
 	}
 	return h.PrepareDisks(ctx, domain, stored.Record)
+}
+
+// admitReleased returns an error if another node runs a VM that has left cluster.conf. Without an answer, the last report counts.
+func admitReleased(ctx context.Context, p paths, name string, vm startguard.Released) error {
+	ctx, cancel := context.WithTimeout(ctx, guardTime)
+	defer cancel()
+	a, err := wire.New(p.socket).ManualStart(ctx, wire.ManualStart{Service: vm.Service, Released: true})
+	switch {
+	case err == nil && a.Result == cluster.Failure:
+		return errors.New("the cluster refuses this start: " + a.Problem)
+	case vm.Here || err == nil && a.Result == cluster.Success:
+		return nil
+	}
+	return fmt.Errorf("the cluster refuses this start: %s last ran on another node, and this one cannot ask the cluster. Make sure that the VM runs nowhere, and run 'cmand guard allow %s'",
+		vm.Service, cluster.ShellWord(name))
 }
 
 // askCluster returns an error unless cmand allows a start.

@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/ssh"
 )
 
@@ -27,14 +29,7 @@ type inquirer struct {
 // Ask tries all names of a node at once, because the fault may affect one network only. It returns the first
 // conclusive answer.
 func (q inquirer) Ask(ctx context.Context, c *conf.Config, id cluster.NodeID) rgmanager.Finding {
-	node := c.NodeByID(id)
-	if node == nil {
-		return rgmanager.FindingNone
-	}
-	routes := []ssh.Destination{{Host: node.Name}}
-	for _, name := range node.AltNames { // known_hosts may list either name
-		routes = append(routes, ssh.Destination{Host: name}, ssh.Destination{Host: node.Name, Via: name})
-	}
+	routes := routesTo(c, id)
 	findings := make(chan rgmanager.Finding, len(routes))
 	for _, to := range routes {
 		go func() { findings <- q.askHost(ctx, to, c.Name, id) }()
@@ -50,6 +45,74 @@ func (q inquirer) Ask(ctx context.Context, c *conf.Config, id cluster.NodeID) rg
 		}
 	}
 	return rgmanager.FindingNone
+}
+
+func routesTo(c *conf.Config, id cluster.NodeID) []ssh.Destination {
+	node := c.NodeByID(id)
+	if node == nil {
+		return nil
+	}
+	routes := []ssh.Destination{{Host: node.Name}}
+	for _, name := range node.AltNames { // known_hosts may list either name
+		routes = append(routes, ssh.Destination{Host: name}, ssh.Destination{Host: node.Name, Via: name})
+	}
+	return routes
+}
+
+// guestsScript prints a NUL-terminated record for each sign of a guest, after the word "guests". A name follows "guest=", and
+// anything else is a status file. libvirt starts a guest at boot if it has autostart, and libvirt-guests if its memory is saved.
+const guestsScript = `printf '\0guests\0'
+for f in /run/libvirt/qemu/*.xml /etc/libvirt/qemu/autostart/*.xml /var/lib/libvirt/qemu/save/*.save; do
+	n=${f##*/}; [ ! -e "$f" ] || printf 'guest=%s\0' "${n%.*}"
+done
+for f in /run/libvirt/qemu/*.xml; do [ ! -e "$f" ] || { cat "$f" && printf '\0'; } || exit; done
+grep -ahosz '^guest=[^,]*' /proc/[0-9]*/cmdline; true`
+
+// guests implements daemon.AbsentGuests.
+func (q inquirer) guests(ctx context.Context, c *conf.Config, id cluster.NodeID) ([]domxml.Domain, []string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	routes := routesTo(c, id)
+	outputs := make(chan string, len(routes))
+	for _, to := range routes {
+		go func() { outputs <- outputOn(ctx, to, "sh -c "+ssh.Quote(guestsScript)) }()
+	}
+	for range routes {
+		if _, records, answered := strings.Cut(<-outputs, "\x00guests\x00"); answered {
+			return parseGuests(records)
+		}
+	}
+	return nil, nil, errors.New("the host does not answer")
+}
+
+// outputOn returns the output of a command that has succeeded on a host, or "".
+func outputOn(ctx context.Context, to ssh.Destination, command string) string {
+	conn, err := new(ssh.Dialer).Dial(ctx, to)
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	out, err := conn.Output(ctx, command, "")
+	if err != nil {
+		return ""
+	}
+	return out
+}
+
+func parseGuests(records string) (running []domxml.Domain, names []string, _ error) {
+	for record := range strings.SplitSeq(records, "\x00") {
+		if name, isName := strings.CutPrefix(record, "guest="); isName {
+			names = append(names, name)
+		} else if record != "" {
+			domain, err := domxml.ParseStatus(record)
+			if err != nil {
+				return nil, nil, err
+			}
+			running = append(running, domain)
+		}
+	}
+	return running, names, nil
 }
 
 func (q inquirer) askHost(ctx context.Context, to ssh.Destination, clusterName string, id cluster.NodeID) rgmanager.Finding {

@@ -116,6 +116,7 @@ func (n *node) run(ctx context.Context) error {
 		served <- (&server.Server{Backend: n.daemon, Log: n.log, AdminGroup: func() string { return *n.admins.Load() }}).Serve(serving, n.listener)
 	}()
 	go storage.AttachLate(serving, storage.Local, filepath.Join(n.paths.runDir, "attached"), n.log)
+	go managerOf(n.paths).showStarted()
 	err := explainReplaced(n.paths, n.daemon.Run(ctx))
 	stop()
 	n.host.Close()
@@ -133,6 +134,7 @@ func (n *node) run(ctx context.Context) error {
 		// As after a second signal, corosync and the watchdog process keep running.
 		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err)
 	}
+	go queueManagerJob("stop")
 	n.leaveGuard(left && n.daemon.MayDisarm())
 	n.log.Info("Disconnecting from CMAN")
 	if derr := n.disconnect(); derr != nil {

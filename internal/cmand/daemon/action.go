@@ -33,8 +33,8 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 				d.log.Info("event", "what", e.Event.String())
 			}
 		}
-		if p, ok := rgmanager.Proposal(e.Event); ok {
-			d.configHistory.proposed = p
+		if _, measured := e.Event.(rgmanager.Measured); measured {
+			wait.Wake(d.startGuard.moved)
 		}
 		d.changed()
 	case *local.Task:
@@ -145,6 +145,7 @@ func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 			if against := d.objections(ctx, t.Conf, a.Text); len(against) > 0 {
 				return rgmanager.Done{Error: strings.Join(against, "; ")}
 			}
+			d.persistRemoved(ctx, t.Conf, a.Text)
 		}
 		err := d.stage(ctx, a.Text)
 		if a.Text == "" && err != nil {

@@ -11,6 +11,7 @@ var (
 	_ wire.HookLogReader  = (*Daemon)(nil)
 	_ wire.Forecaster     = (*Daemon)(nil)
 	_ wire.Inspector      = (*Daemon)(nil)
+	_ wire.ManagerSwitch  = (*Daemon)(nil)
 	_ wire.Notifier       = (*Daemon)(nil)
 	_ wire.Rebooter       = (*Daemon)(nil)
 	_ wire.Releaser       = (*Daemon)(nil)

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -25,10 +25,17 @@ import (
 // so their mode is 0600.
 type configHistory struct {
 	*link
-	o        *Options
-	proposed rgmanager.Proposed // the latest proposed cluster.conf update; owned by the event loop
-	changes  series             // keeps the background writes in order; owned by the event loop
-	mu       sync.Mutex         // guards the files
+	o       *Options
+	latest  activation // owned by the event loop
+	changes series     // keeps the background writes in order; owned by the event loop
+	mu      sync.Mutex // guards the files
+}
+
+// activation describes the latest update that this node has taken part in.
+type activation struct {
+	at           time.Time
+	from         cluster.NodeID
+	old, version int
 }
 
 // keptConfigs is the number of configurations in the history.
@@ -59,8 +66,9 @@ func LastConfig(stateDir string) []byte {
 // the event loop.
 func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 	text, entry := h.core.Text(), wire.ConfigEntry{Since: time.Now().Unix()}
-	if p := h.proposed; p.Text == text {
-		if n := h.conf().NodeByID(p.From); n != nil {
+	if m := h.core.Manager(); m != nil && m.Update != nil && m.Update.Text == text {
+		h.latest = activation{time.Now(), m.Update.From, m.Update.Old, m.Update.Version}
+		if n := h.conf().NodeByID(m.Update.From); n != nil {
 			entry.Node = n.Name
 		}
 	}

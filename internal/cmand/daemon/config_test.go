@@ -116,7 +116,7 @@ func TestEveryNodeKeepsWhatWasInForce(t *testing.T) {
 }
 
 // What ccs_tool check and diff say beforehand (conf.Effect) is what happens: a
-// machine that is removed is stopped unless it is frozen, one that is added is
+// machine that is removed keeps running, one that is added is
 // started, and one that is changed is left alone.
 func TestUpdateDoesWhatTheDiffSays(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
@@ -128,7 +128,8 @@ func TestUpdateDoesWhatTheDiffSays(t *testing.T) {
 		act(t, c, 1, wire.Action{Verb: cluster.Freeze, Service: "vm:frozen"}, cluster.Success)
 		before, starts := c.World.Running("a")
 		frozen, _ := c.World.Running("frozen")
-		if gone, _ := c.World.Running("gone"); len(before) != 1 || len(gone) != 1 || len(frozen) != 1 {
+		gone, _ := c.World.Running("gone")
+		if len(before) != 1 || len(gone) != 1 || len(frozen) != 1 {
 			t.Fatalf("a runs on %v, gone on %v, frozen on %v; want one node for each", before, gone, frozen)
 		}
 		push(t, c, 2, 3, `<vm name="a" path="/b" recovery="relocate" migrate="pause" autostart="0"/><vm name="new"/><vm name="off" autostart="0"/>`)
@@ -136,7 +137,7 @@ func TestUpdateDoesWhatTheDiffSays(t *testing.T) {
 		if after, now := c.World.Running("a"); !slices.Equal(before, after) || now != starts {
 			t.Errorf("the machine that was changed ran on %v and runs on %v, after %d starts and %d", before, after, starts, now)
 		}
-		runs(t, c, "gone")
+		runs(t, c, "gone", gone...)
 		runs(t, c, "frozen", frozen...)
 		runs(t, c, "off")
 		if on, _ := c.World.Running("new"); len(on) != 1 {

@@ -217,6 +217,10 @@ type Options struct {
 	// OpenDisplay connects to the display of a VM on this node.
 	OpenDisplay func(ctx context.Context, name string) (cluster.Display, error)
 	DialPeer    PeerDialer
+	// StoreManagerStop keeps Self.ManagerStopped for the next cmand of this boot.
+	StoreManagerStop func(stopped bool) error
+	// AbsentGuests asks a host without cmand about its guests. It may be nil.
+	AbsentGuests AbsentGuests
 	// Persister defines a VM in libvirt before it is released.
 	Persister Persister
 	// DiskMover checks disk moves.
@@ -340,13 +344,13 @@ func New(o Options, config string) *Daemon {
 	d.healthChecks = healthChecks{link: l, keeper: d.executor.keeper, doubtRoutes: d.auditSoon, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Text: d.healthChecks.activeText, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Multipaths: o.Multipaths, Links: o.Links,
 		Resized: d.healthChecks.resized, Log: o.Log})}
-	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Blocks: o.Blocks, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, AbsentGuests: o.AbsentGuests, Blocks: o.Blocks, Network: o.Ring, EpochStore: o.EpochStore, Witness: o.Witness, Hypervisor: o.Hypervisor, Services: o.Services, Reset: o.Reset, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, active: []byte(config), storeDiskEpoch: d.executor.StoreDiskEpoch, claim: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	use := newDiskTracker(o, self, d.executor.Records)
 	d.holder = holder{link: l, dir: filepath.Join(o.RunDir, "holds"), disks: o.DiskMover}
 	d.diskMoves = diskMoves{link: l, mover: o.DiskMover, checks: &d.healthChecks, use: use, mirrors: o.Mirrors}
-	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, survey: o.HostUses, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1)}
+	d.startGuard = startGuard{link: l, hook: o.StartGuard, use: use, survey: o.HostUses, libvirt: o.Hypervisor, health: d.monitor, changes: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 	d.executor.guard, d.healthChecks.diskRivals, o.Self.Holds = &d.startGuard, use.Rivals, d.inheritHolds()
 	d.executor.mayWait = func(ctx context.Context) (may bool) {
 		d.query(ctx, func() { may = d.core.StopsMayWait() })

@@ -26,6 +26,8 @@ type Executor struct {
 	Fencer   Fencer
 	Network  Network // nil in a single-node cluster
 	Inquirer Inquirer
+	// AbsentGuests may be nil.
+	AbsentGuests AbsentGuests
 	// Blocks is drbd.Blocks.
 	Blocks       func(ctx context.Context, node string, exceptManaged bool) bool
 	EpochStore   EpochStore

@@ -84,7 +84,7 @@ func TestForecastQuotesNoSecret(t *testing.T) {
 			`<vm name="a"/></rm><totem secauth="hunter2"/><rm>`:        true,
 			`<vm name="a" passwd="x" hunter2/>`:                        true,
 		} {
-			forecast, err := c.Node(1).Forecast(t.Context(), []byte(config(3, 1, vms)), "")
+			forecast, err := c.Node(1).Forecast(t.Context(), []byte(config(3, 1, vms)))
 			if got := fmt.Sprint(forecast, err); strings.Contains(got, "hunter2") || (err != nil) != fails || !fails && forecast[0].To == "" {
 				t.Errorf("Forecast(%s) = %s", vms, got)
 			}

@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 )
 
 // Inquirer finds out what a node outside the corosync membership is doing.
@@ -20,6 +21,10 @@ type Inquirer interface {
 	// Status queries the devices of one of the node's fence methods.
 	Status(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) ([]cluster.DeviceState, error)
 }
+
+// AbsentGuests asks a host whose cmand is stopped for its running guests, and for the names of those that it may run or
+// start by itself.
+type AbsentGuests func(ctx context.Context, c *conf.Config, node cluster.NodeID) (running []domxml.Domain, names []string, err error)
 
 const (
 	// askTime is the timeout for asking a node. It delays the startup fencing of a dead node.
@@ -38,6 +43,9 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		asking, cancel := context.WithTimeout(ctx, askTime)
 		defer cancel()
 		ev.Finding = x.Inquirer.Ask(asking, c, a.About)
+		if ev.Finding == rgmanager.FindingStopped || ev.Finding == rgmanager.FindingGuests {
+			ev.Absent = x.absentOn(ctx, a, c)
+		}
 	case x.Blocks(ctx, c.NodeName(a.About), a.ListsStale):
 		// DRBD takes seconds to notice the loss, and would then wait for the whole fencing.
 		ev.Finding = rgmanager.FindingBlocks
@@ -63,6 +71,29 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		return nil
 	}
 	return ev
+}
+
+// absentOn returns rgmanager.Inquired.Absent. A guest of another name counts if it has the UUID or a disk of the VM.
+func (x *Executor) absentOn(ctx context.Context, a rgmanager.Inquire, c *conf.Config) (absent []string) {
+	if len(a.Added) == 0 || x.AbsentGuests == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*askTime)
+	defer cancel()
+	running, names, err := x.AbsentGuests(ctx, c, a.About)
+	if err != nil {
+		return nil
+	}
+	for _, name := range a.Added {
+		svc := c.Service(name)
+		if svc == nil || slices.ContainsFunc(names, func(n string) bool { return "vm:"+n == name || slices.Contains(svc.VMs, n) }) {
+			continue
+		}
+		if x.guard == nil || svc.VM == nil || x.guard.use.UserAmong(ctx, c, svc, x.guard.use.Described(ctx, running)) == "" {
+			absent = append(absent, name)
+		}
+	}
+	return absent
 }
 
 // PoweredOff reports whether all devices of any of a node's fence methods report that it is off.

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,7 +61,7 @@ func TestAllMethodsAreAskedAtOnce(t *testing.T) {
 			began := time.Now()
 			got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true}, config)
 			c.want.About = 2
-			if took := time.Since(began); got != c.want || took != c.took {
+			if took := time.Since(began); !reflect.DeepEqual(got, c.want) || took != c.took {
 				t.Errorf("%s: %+v after %v; want %+v after %v", c.name, got, took, c.want, c.took)
 			}
 		})
@@ -72,7 +73,7 @@ func TestAMiswiredMethodIsNotAsked(t *testing.T) {
 		x := Executor{Witness: noWitness{}, Blocks: neverBlocks, Inquirer: slowDevices{{cluster.DeviceState{On: true}, time.Second}, {}}}
 		config := &conf.Config{Nodes: []conf.Node{{ID: 2, Fence: make([]conf.FenceMethod, 2)}}}
 		got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true, Miswired: []int{1}}, config)
-		if want := (rgmanager.Inquired{About: 2, DeviceAnswers: true}); got != want {
+		if want := (rgmanager.Inquired{About: 2, DeviceAnswers: true}); !reflect.DeepEqual(got, want) {
 			t.Errorf("%#v; want %#v", got, want)
 		}
 	})
@@ -85,7 +86,7 @@ func TestAWatchdogGivesNoAnswer(t *testing.T) {
 		Nodes:        []conf.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Fence: []conf.FenceMethod{{Devices: []conf.Device{{Name: "self"}}}}}},
 		FenceDevices: []conf.FenceDevice{{Name: "self", Agent: "fence_watchdog"}},
 	}
-	if got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true}, config); got != (rgmanager.Inquired{About: 2}) {
+	if got := x.inquire(t.Context(), rgmanager.Inquire{About: 2, Power: true, Device: true, Outside: true}, config); !reflect.DeepEqual(got, rgmanager.Inquired{About: 2}) {
 		t.Errorf("%+v; want no answer", got)
 	}
 }

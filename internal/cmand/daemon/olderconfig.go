@@ -10,19 +10,22 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
+// editTime is how long cluster.conf may differ from the active configuration while somebody edits and activates it.
+const editTime = 5 * time.Minute
+
 // watchConfigFile keeps cluster.Audit.OlderConfig current.
 func (a *auditor) watchConfigFile(ctx context.Context) {
 	var reported cluster.OlderConfig
-	var before *conf.Config
+	var before string
 	for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; {
-		active, err := a.ActiveConfig(ctx)
-		if err != nil || active != before { // the files follow an activation a moment later
+		var active string
+		if !a.query(ctx, func() { active = a.core.Text() }) || active != before { // the files follow an activation a moment later
 			before, pause = active, time.Second
 			continue
 		}
 		pause = bootUnitInterval
 		// A report is repeated until the members have it, because an older release among them drops it.
-		if found := a.configs.older(active); found != reported || found.Newer != 0 {
+		if found := a.configs.compare(active, time.Now()); found != reported || found.Newer != 0 {
 			reported = found
 			a.amendAudit(ctx, func(own *cluster.Audit) { own.OlderConfig = found })
 		}
@@ -32,29 +35,43 @@ func (a *auditor) watchConfigFile(ctx context.Context) {
 // configWatch compares cluster.conf with the active configuration.
 type configWatch struct {
 	file, stateDir string
-	text           []byte // the last one that was parsed
-	parsed         *conf.Config
+	text           []byte // the last one that was compared, with `active`
+	active         string
+	changed        time.Time
+	difference     cluster.OlderConfig
 }
 
-// older returns the report for a file that cmand and ccs ignore, because it is outdated.
-func (w *configWatch) older(active *conf.Config) cluster.OlderConfig {
-	version := w.versionIn(w.file, active.Name)
-	if version == 0 || version >= active.Version || conf.ReadMarker(w.file).Pending(w.text) {
+// compare returns the report for a file that is outdated, or that has differed for editTime since it was last written.
+func (w *configWatch) compare(active string, now time.Time) cluster.OlderConfig {
+	if text, _ := conf.ReadFile(w.file); !bytes.Equal(text, w.text) || active != w.active { // an unreadable file differs
+		w.text, w.active, w.changed = text, active, now
+		w.difference = w.differs()
+	}
+	d := w.difference
+	ignored := d.Version != 0 && d.Version < d.Newer && !conf.ReadMarker(w.file).Pending(w.text)
+	if !ignored && now.Sub(w.changed) < editTime {
 		return cluster.OlderConfig{}
 	}
-	return cluster.OlderConfig{File: w.file, Version: version, Newer: active.Version, Copy: configFile(w.stateDir, fileOf(active.Version))}
+	return d
 }
 
-// versionIn returns the config_version in a file, or 0 if that does not configure the named cluster.
-func (w *configWatch) versionIn(file, name string) int {
-	if text, _ := conf.ReadFile(file); !bytes.Equal(text, w.text) { // the doctor reports an unreadable file
-		w.text, w.parsed = text, nil
-		if doc, err := conf.Parse(file, text); err == nil {
-			w.parsed, _ = doc.Config()
-		}
+// differs disregards comments and layout.
+func (w *configWatch) differs() cluster.OlderConfig {
+	if string(w.text) == w.active {
+		return cluster.OlderConfig{}
 	}
-	if w.parsed == nil || w.parsed.Name != name {
-		return 0
+	activeDoc, _ := conf.Parse("active", []byte(w.active)) // cmand has parsed it
+	active, _ := activeDoc.Config()
+	found := cluster.OlderConfig{File: w.file, Newer: active.Version, Copy: configFile(w.stateDir, fileOf(active.Version))}
+	doc, err := conf.Parse(w.file, w.text)
+	if err != nil {
+		return found
 	}
-	return w.parsed.Version
+	if c, _ := doc.Config(); c.Name == active.Name {
+		found.Version = c.Version
+	}
+	if found.Version == active.Version && len(conf.Diff(activeDoc, doc)) == 0 {
+		return cluster.OlderConfig{}
+	}
+	return found
 }

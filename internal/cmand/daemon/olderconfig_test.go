@@ -1,59 +1,48 @@
 package daemon
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/conf"
-	"fangnetz/internal/sys/atomicfile"
 )
 
+// The results are the file's version and the active one: at once, and after the time of an edit.
 func TestOlderConfig(t *testing.T) {
-	text := func(name string, version int) string {
-		return fmt.Sprintf(`<cluster name=%q config_version="%d"><clusternodes><clusternode name="n" nodeid="1"/></clusternodes></cluster>`, name, version)
+	text := func(name string, version int, more string) string {
+		return fmt.Sprintf(`<cluster name=%q config_version="%d"><clusternodes><clusternode name="n" nodeid="1"/></clusternodes>%s</cluster>`, name, version, more)
 	}
 	for name, c := range map[string]struct {
-		history []string // the last one is active
-		file    string
-		pending bool
-		want    string
+		file         string
+		pending      bool
+		first, later string
 	}{
-		"the active file":       {[]string{text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
-		"an older file":         {[]string{text("a", 1), text("a", 2)}, text("a", 1), false, "1 2"},
-		"an update that waits":  {[]string{text("a", 2)}, text("a", 3), false, "0 0"},
-		"a pending edit":        {[]string{text("a", 3)}, text("a", 2), true, "0 0"},
-		"a half-written file":   {[]string{text("a", 2)}, "<cluster", false, "0 0"},
-		"an installed old file": {[]string{text("a", 1), text("a", 3), text("a", 1)}, text("a", 1), false, "0 0"},
-		"the next update":       {[]string{text("a", 3), text("a", 1), text("a", 2)}, text("a", 2), false, "0 0"},
-		"a former cluster":      {[]string{text("b", 7), text("a", 1)}, text("a", 1), false, "0 0"},
+		"the active file":      {text("a", 2, ""), false, "0 0", "0 0"},
+		"another comment":      {text("a", 2, "<!-- x -->"), false, "0 0", "0 0"},
+		"an older file":        {text("a", 1, ""), false, "1 2", "1 2"},
+		"a refused update":     {text("a", 3, ""), false, "0 0", "3 2"},
+		"the version was kept": {text("a", 2, `<rm><vm name="v"/></rm>`), false, "0 0", "2 2"},
+		"a pending edit":       {text("a", 1, ""), true, "0 0", "1 2"},
+		"a half-written file":  {"<cluster", false, "0 0", "0 2"},
+		"another cluster":      {text("b", 1, ""), false, "0 0", "0 2"},
 	} {
-		dir := t.TempDir()
-		o := Options{Config: filepath.Join(dir, "cluster.conf"), StateDir: dir, Disk: atomicfile.Disk{}}
-		history := configHistory{link: &link{log: slog.New(slog.DiscardHandler)}, o: &o}
-		for _, text := range c.history {
-			if err := history.addConfig(text, wire.ConfigEntry{}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		doc, err := conf.Parse("active", []byte(c.history[len(c.history)-1]))
-		if err == nil {
-			err = os.WriteFile(o.Config, []byte(c.file), 0o600)
-		}
+		w := configWatch{file: filepath.Join(t.TempDir(), "cluster.conf")}
+		err := os.WriteFile(w.file, []byte(c.file), 0o600)
 		if err == nil && c.pending {
-			err = os.WriteFile(conf.PendingEditFile(o.Config), fmt.Appendf(nil, "%x", sha256.Sum256([]byte(c.file))), 0o600)
+			err = os.WriteFile(conf.PendingEditFile(w.file), []byte(conf.Sum([]byte(c.file))), 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		active, _ := doc.Config()
-		found := (&configWatch{file: o.Config, stateDir: dir}).older(active)
-		if got := fmt.Sprint(found.Version, found.Newer); got != c.want {
-			t.Errorf("%s: got %s; want %s", name, got, c.want)
+		began := time.Now()
+		for i, want := range []string{c.first, c.later} {
+			found := w.compare(text("a", 2, ""), began.Add(time.Duration(i)*editTime))
+			if got := fmt.Sprint(found.Version, found.Newer); got != want {
+				t.Errorf("%s, look %d: got %s; want %s", name, i+1, got, want)
+			}
 		}
 	}
 }

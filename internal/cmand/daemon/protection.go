@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,7 +74,7 @@ func (d *Daemon) WhatIf(ctx context.Context, up []string) (cluster.Forecast, err
 }
 
 // Forecast implements wire.Forecaster. It ignores config_version. Its errors quote nothing from the text, which has passwords.
-func (d *Daemon) Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error) {
+func (d *Daemon) Forecast(ctx context.Context, text []byte) ([]cluster.Impact, error) {
 	m, _, err := d.forecastInputs(ctx)
 	if err != nil {
 		return nil, err
@@ -87,9 +88,17 @@ func (d *Daemon) Forecast(ctx context.Context, text []byte, released string) ([]
 	if err != nil || !append(next.Check().Since(active.Check()), next.Beside(active, nil)...).Pushable() {
 		return nil, &wire.Refusal{Code: wire.Invalid, Message: "the configuration has errors; see ccs_tool check"}
 	}
-	impacts, err := m.Impacts(string(next.Bytes()), released)
+	impacts, err := m.Impacts(string(next.Bytes()))
 	if err != nil {
 		return nil, &wire.Refusal{Code: wire.Invalid, Message: "the cluster would refuse the update now; see ccs_tool check"}
+	}
+	if slices.ContainsFunc(impacts, func(i cluster.Impact) bool { return i.Released }) {
+		st, _ := d.Status(ctx) // a cmand that is stopping gives no advice
+		for i, impact := range impacts {
+			if impact.Released {
+				impacts[i].Advice = st.Service(impact.Service).AfterRelease()
+			}
+		}
 	}
 	return impacts, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,8 +14,10 @@ import (
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
 )
 
 // Persister keeps a VM defined in libvirt after the cluster has released it (package hypervisor).
@@ -22,10 +26,14 @@ type Persister interface {
 	MakePersistent(ctx context.Context, svc conf.Service) (running bool, err error)
 }
 
-// defineTime is the timeout for defining the domain on its owner.
-const defineTime = 25 * time.Second
+const (
+	// defineTime is the timeout for defining the removed VMs on their owner.
+	defineTime = 10 * time.Second
+	// endedTime is how long the start of a released VM waits for the report that its guest has just ended elsewhere.
+	endedTime = measureDelay + time.Second
+)
 
-// releaser removes VMs from cluster.conf without stopping them.
+// releaser removes VMs from the active cluster.conf, for ccs --releasevm.
 type releaser struct {
 	*link
 	persister Persister
@@ -37,7 +45,6 @@ type releaser struct {
 type releaseBackend interface {
 	Status(ctx context.Context) (cluster.Status, error)
 	Config(ctx context.Context, version int) (wire.ConfigText, error)
-	Check(ctx context.Context, text []byte) (wire.CheckAnswer, error)
 	update(ctx context.Context, base, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error)
 }
 
@@ -71,7 +78,15 @@ func (r *releaser) release(ctx context.Context, service string) (node string, er
 	case !st.Quorate:
 		return "", &wire.Refusal{Code: wire.NoQuorum, Message: "this partition has no quorum"}
 	}
-	next, err := r.configWithout(ctx, service)
+	name, isVM := strings.CutPrefix(service, "vm:")
+	if !isVM {
+		return "", errors.New("only a VM, such as vm:web, can be released")
+	}
+	active, err := r.daemon.Config(ctx, 0)
+	if err != nil {
+		return "", err
+	}
+	next, err := backup.WithoutVM(active.Text, name)
 	if err != nil {
 		return "", err
 	}
@@ -81,14 +96,14 @@ func (r *releaser) release(ctx context.Context, service string) (node string, er
 	}
 	if s.State == cluster.Started {
 		node = st.NodeName(s.Owner, "node "+s.Owner.String())
-		switch a := r.persistOn(ctx, s.Owner, service); {
-		case a.Problem != "":
-			return "", fmt.Errorf("cannot define it in libvirt on %s: %s", node, a.Problem)
-		case !a.Running:
-			node = ""
-		}
 	}
-	answer, err := r.daemon.update(ctx, strconv.Itoa(st.Cluster.ConfigVersion), "cluster.conf", next, &rgmanager.Release{Service: service, Owner: s.Owner})
+	var release *rgmanager.Release
+	r.query(ctx, func() {
+		if m := r.core.Manager(); m != nil {
+			release = m.ReleaseOf(service)
+		}
+	})
+	answer, err := r.daemon.update(ctx, strconv.Itoa(active.Version), "cluster.conf", next, release)
 	if err != nil {
 		return "", err
 	}
@@ -98,41 +113,39 @@ func (r *releaser) release(ctx context.Context, service string) (node string, er
 	return node, nil
 }
 
-// configWithout returns the next cluster.conf, which lacks the VM and has passed this node's checks.
-func (r *releaser) configWithout(ctx context.Context, service string) ([]byte, error) {
-	name, isVM := strings.CutPrefix(service, "vm:")
-	if !isVM {
-		return nil, errors.New("only a VM, such as vm:web, can be released")
-	}
-	active, err := r.daemon.Config(ctx, 0)
+// persistRemoved defines the guests of this node that a staged cluster.conf lacks. libvirt would forget a transient one at its
+// shutdown, and delete its TPM. A failure does not keep the guest from running, so it refuses nothing.
+func (r *releaser) persistRemoved(ctx context.Context, now *conf.Config, text string) {
+	doc, err := conf.Parse("cluster.conf", []byte(text))
 	if err != nil {
-		return nil, err
+		return
 	}
-	next, err := backup.WithoutVM(active.Text, name)
-	if err != nil {
-		return nil, err
-	}
-	checked, err := r.daemon.Check(ctx, next)
-	var problems []string
-	for _, f := range append(checked.Findings, checked.Effects...) {
-		if f.Severity == conf.Error.String() {
-			problems = append(problems, f.Message)
+	next, _ := doc.Config()
+	kept := next.ServicesByName()
+	ctx, cancel := context.WithTimeout(ctx, defineTime)
+	defer cancel()
+	for _, svc := range now.Services {
+		name := svc.FullName()
+		if svc.VM == nil || kept[name] != nil || !r.owns(ctx, name) {
+			continue
+		}
+		if a := r.persistHere(ctx, name); a.Problem != "" {
+			r.log.Warn("cannot define the removed VM in libvirt; 'cmand record show' has its definition", "service", name, "err", a.Problem)
 		}
 	}
-	if len(problems) > 0 {
-		return nil, fmt.Errorf("the resulting cluster.conf would be refused: %s", strings.Join(problems, "; "))
-	}
-	return next, err
 }
 
-// persistOn has the owner of a VM define it in libvirt.
-func (r *releaser) persistOn(ctx context.Context, owner cluster.NodeID, service string) answer {
-	if owner == r.self {
-		return r.persistHere(ctx, service)
-	}
-	return r.askMember(ctx, owner, defineTime, func(q *question) unreplicated { return unreplicated{Persist: &vmQuestion{*q, service}} })
+func (r *releaser) owns(ctx context.Context, service string) (owns bool) {
+	r.query(ctx, func() {
+		if m := r.core.Manager(); m != nil {
+			record, _ := m.Ownership(service)
+			owns = record.Owner == r.self
+		}
+	})
+	return owns
 }
 
+// answerPersist serves ccs --releasevm on a member with release 0.12.
 func (r *releaser) answerPersist(ctx context.Context, q vmQuestion) {
 	a := r.persistHere(ctx, q.Service)
 	a.ID = q.ID
@@ -152,6 +165,32 @@ func (r *releaser) persistHere(ctx context.Context, service string) answer {
 		a.Running, err = r.persister.MakePersistent(ctx, *svc)
 		return a, err
 	})
+}
+
+// releasedVMs returns the released VMs for the guard's index. Without quorum, the last list stays.
+func (g *startGuard) releasedVMs(ctx context.Context, c *conf.Config, last []startguard.Released) (list []startguard.Released) {
+	var running map[string]cluster.NodeIDs
+	g.query(ctx, func() {
+		if m := g.core.Manager(); m != nil && m.Quorate {
+			running = m.ReleasedVMs()
+		}
+	})
+	if running == nil {
+		return last
+	}
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		list = append(list, startguard.Released{VM: g.use.Released(ctx, c, name), Here: len(running[name].Without(g.self)) == 0})
+	}
+	return list
+}
+
+// awaitReleasedEnd waits briefly while another node is reported to run a released VM.
+func (g *startGuard) awaitReleasedEnd(ctx context.Context, service string) {
+	ctx, cancel := context.WithTimeout(ctx, endedTime)
+	defer cancel()
+	for refused := true; refused && wait.Sleep(ctx, endedTime/100) == nil; {
+		g.query(ctx, func() { m := g.core.Manager(); refused = m != nil && m.ReleasedRefusal(service, g.self) != "" })
+	}
 }
 
 // updateRefusal returns why an update changed nothing, or "" if it is active.

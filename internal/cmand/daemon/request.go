@@ -119,6 +119,7 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 		return wire.Answer{Result: cluster.TryAgain, Problem: err.Error()}, nil
 	}
 	answer := wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem, Declined: r.Declined}
+	answer = d.withDroppedDefinitions(ctx, a, began, answer)
 	return d.warnOfLastCopies(ctx, a, d.withPowerOffs(a, began, answer)), err
 }
 

@@ -18,7 +18,7 @@ import (
 //	An update whose base is not the active version is refused.
 //
 // A text without a known base may be a stale copy, or may restore a value on purpose. It is refused only if the kept
-// version that it resembles most is an earlier one, and it would stop a running service or drop a fence device. The path
+// version that it resembles most is an earlier one, and it would stop a running service. The path
 // proves nothing, because all administrators use /etc/cluster/cluster.conf.
 
 // checkBase returns why an update is refused, or else the changes that it undoes. `base` is as in wire.Client.UpdateFrom.
@@ -39,17 +39,22 @@ func (d *Daemon) checkBase(ctx context.Context, base string, next, active *conf.
 	}
 	nearest := d.nearestVersion(ctx, next, active)
 	changes := conf.Missing(nearest, active, next)
-	st, _ := d.Status(ctx)                           // the proposal fails if cmand is stopping
-	forecast, _ := d.Forecast(ctx, next.Bytes(), "") // it fails only for an update that is refused
-	stops := func(c conf.Change) bool {
+	st, _ := d.Status(ctx)                       // the proposal fails if cmand is stopping
+	forecast, _ := d.Forecast(ctx, next.Bytes()) // it fails only for an update that is refused
+	var stopped []string
+	for _, c := range changes {
 		foreseen := slices.ContainsFunc(forecast, func(i cluster.Impact) bool { return i.Service == c.Service && i.Stops })
-		return foreseen || (c.Effect == conf.Added || c.Effect == conf.Parts) && st.Service(c.Service).Owner != 0
+		interrupts := cluster.IsTree(c.Service) && (c.Effect == conf.Added || c.Effect == conf.Parts) && st.Service(c.Service).Owner != 0
+		if (foreseen || interrupts) && !slices.Contains(stopped, c.Service) {
+			stopped = append(stopped, c.Service)
+		}
 	}
-	earlier, _ := nearest.Config()
-	c, _ := next.Config()
-	if slices.ContainsFunc(changes, stops) || c.DropsFencing(earlier, now) {
-		return fmt.Sprintf("This text may be a copy of version %d, but version %d is active. It would stop a running service or drop a fence device, because it would undo:\n%s%s",
-			earlier.Version, now.Version, listed(describe(changes, now)), onPurpose), nil
+	if len(stopped) > 0 {
+		earlier, _ := nearest.Config()
+		c, _ := next.Config()
+		own := slices.DeleteFunc(conf.Diff(active, next), func(c conf.Change) bool { return !slices.Contains(stopped, c.Service) })
+		return fmt.Sprintf("This text may be a copy of version %d, but version %d is active. It would stop %s, by these changes:\n%s%s",
+			earlier.Version, now.Version, strings.Join(stopped, ", "), listed(describe(own, now, c)), onPurpose), nil
 	}
 	return "", describe(changes, now)
 }
@@ -118,10 +123,14 @@ func (d *Daemon) keptDocument(ctx context.Context, version int) *conf.Document {
 	return doc
 }
 
-// describe words changes without the secrets of a configuration.
-func describe(changes []conf.Change, c *conf.Config) (lines []string) {
+// describe words changes without the secrets of some configurations.
+func describe(changes []conf.Change, configs ...*conf.Config) (lines []string) {
 	for _, change := range changes {
-		lines = append(lines, c.Secrets.Redact(change.String()))
+		line := change.String()
+		for _, c := range configs {
+			line = c.Secrets.Redact(line)
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }

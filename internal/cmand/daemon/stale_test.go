@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/daemontest"
@@ -18,7 +19,7 @@ func TestStaleUpdate(t *testing.T) {
 	device := func(text string) string {
 		return strings.Replace(text, "<rm", `<fencedevices><fencedevice name="pdu" agent="fence_apc"/></fencedevices><rm`, 1)
 	}
-	first, running, harmless := config(3, 1, a), config(3, 2, a+`<vm name="b"/>`), config(3, 2, `<vm name="a" max_restarts="3"/>`)
+	first, running, harmless := config(3, 1, a), config(3, 2, a+`<service name="b"/>`), config(3, 2, `<vm name="a" max_restarts="3"/>`)
 	for name, tc := range map[string]struct {
 		second     string
 		from       cluster.NodeID
@@ -31,9 +32,10 @@ func TestStaleUpdate(t *testing.T) {
 		"on purpose":              {running, 2, "2", "c", "", ""},
 		"a restored value":        {harmless, 2, "", "c", "", "vm:a: max_restarts"},
 		"a stopped service":       {config(3, 2, a+`<vm name="b" autostart="0"/>`), 2, "", "c", "", "vm:b added"},
-		"a running service":       {running, 1, "", "/root/a.conf", "would undo:\n  vm:b added\n", ""},
-		"a fence device":          {device(config(3, 2, a)), 2, "", "c", "would undo:\n  fencedevice pdu added\n", ""},
-		"the same file":           {running, 1, "", "/root/b.conf", "would undo:\n  vm:b added\n", ""},
+		"a running service":       {running, 1, "", "/root/a.conf", "would stop service:b, by these changes:\n  service:b removed\n", ""},
+		"a fence device":          {device(config(3, 2, a)), 2, "", "c", "", "fencedevice pdu added"},
+		"a running VM":            {config(3, 2, a+`<vm name="b"/>`), 2, "", "c", "", "vm:b added"},
+		"the same file":           {running, 1, "", "/root/b.conf", "would stop service:b, by these changes:\n  service:b removed\n", ""},
 		"that name on other node": {running, 2, "", "/root/b.conf", "may be a copy of version 1", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -64,7 +66,7 @@ func TestCopyOfAVersionThatTheNodeHasMissed(t *testing.T) {
 		c.World.Define("b", 1)
 		c.Node(3).Leave()
 		c.Pass(time.Minute)
-		for i, vms := range []string{second, second + `<vm name="b"/>`} {
+		for i, vms := range []string{second, second + `<service name="b"/>`} {
 			if got, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(3, 2+i, vms))); err != nil || got.Problem != "" || got.Faults != nil {
 				t.Fatalf("version %d: %+v, %v", 2+i, got, err)
 			}
@@ -72,7 +74,7 @@ func TestCopyOfAVersionThatTheNodeHasMissed(t *testing.T) {
 		c.Start(3)
 		c.Pass(time.Minute)
 		got, err := c.Node(3).Update(t.Context(), "", "c", []byte(config(3, 4, second+`<vm name="mine" autostart="0"/>`)))
-		if err != nil || !strings.Contains(got.Problem, "would undo:\n  vm:b added\nRepeat") {
+		if err != nil || !strings.Contains(got.Problem, "service:b removed\nRepeat") {
 			t.Errorf("the copy: %+v, %v", got, err)
 		}
 	})
@@ -121,10 +123,42 @@ func TestStaleCopyThatStopsADependentVM(t *testing.T) {
 		c.World.Define("b", 1)
 		for i, b := range []string{`<vm name="b" depend="vm:off"/>`, `<vm name="b"/>`, `<vm name="b" depend="vm:off"/>`} {
 			got, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(3, 2+i, off+b)))
-			if refused := strings.Contains(got.Problem, "would stop a running service"); err != nil || refused != (i == 2) {
+			if refused := strings.Contains(got.Problem, "would stop vm:b"); err != nil || refused != (i == 2) {
 				t.Errorf("version %d: %+v, %v", 2+i, got, err)
 			}
 			c.Pass(10 * time.Second)
 		}
 	})
+}
+
+// Configuration management pushes from all hosts at once.
+func TestSimultaneousPushes(t *testing.T) {
+	for _, same := range []bool{true, false} {
+		for gap := time.Duration(0); gap < 5*time.Second; gap = 4*gap + time.Millisecond {
+			bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+				var wg sync.WaitGroup
+				var answers [3]wire.UpdateAnswer
+				for i := range answers {
+					wg.Go(func() {
+						time.Sleep(time.Duration(i) * gap)
+						restarts := 1 + i
+						if same {
+							restarts = 1
+						}
+						answers[i], _ = c.Node(cluster.NodeID(1+i)).Update(t.Context(), "", "c", []byte(config(3, 2, fmt.Sprintf(`<vm name="a" max_restarts="%d"/>`, restarts))))
+					})
+				}
+				wg.Wait()
+				c.Pass(time.Second)
+				entries, _ := c.Node(2).ConfigHistory(t.Context())
+				winner := entries[len(entries)-1].Node
+				for i, a := range answers {
+					won := same || winner == fmt.Sprint("node", 1+i)
+					if a.From != 1 || a.To != 2 || (a.Problem == "") != won || !won && !strings.Contains(a.Problem, "activated from "+winner) {
+						t.Errorf("same file: %v, %v apart: node%d got %+v, and the history names %q", same, gap, 1+i, a, winner)
+					}
+				}
+			})
+		}
+	}
 }

@@ -31,7 +31,7 @@ type unreplicated struct {
 	Observe      *observation         `json:",omitempty"`          // asks for the node's resource usage or for a VM screenshot
 	Reboot       *question            `json:",omitempty"`          // asks what the node knows about its own reboot
 	Addresses    *vmQuestion          `json:",omitempty"`          // asks for the IP addresses of a VM
-	Persist      *vmQuestion          `json:",omitempty"`          // asks to define a transient VM in libvirt, before it is released
+	Persist      *vmQuestion          `json:",omitempty"`          // release 0.12 asks to define a transient VM in libvirt, before it is released
 	MoveDisk     *moveQuestion        `json:",omitempty"`          // asks the owner to begin a disk move
 	DiskTarget   *targetQuestion      `json:",omitempty"`          // asks what is at the target of a disk move
 	Replacement  *replacementQuestion `json:",omitempty"`          // asks whether the devices of a service have been replaced

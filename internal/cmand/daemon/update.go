@@ -20,20 +20,58 @@ import (
 
 // Update checks a new cluster.conf and distributes it.
 func (d *Daemon) Update(ctx context.Context, base, file string, text []byte) (wire.UpdateAnswer, error) {
-	return d.update(ctx, base, file, text, nil)
+	var lost []string
+	if ownFile := base == "" && filepath.Base(file) == filepath.Base(d.o.Config); ownFile {
+		lost = d.takeLostEdit()
+	}
+	answer, err := d.update(ctx, base, file, text, nil)
+	if err == nil && answer.Problem != "" && len(answer.Nodes) == 0 {
+		answer = d.afterRace(ctx, answer, text, len(lost) > 0)
+	}
+	answer.Warnings = append(lost, answer.Warnings...)
+	return answer, err
+}
+
+// raceTime is how long after an update the push of another host counts as simultaneous.
+const raceTime = time.Minute
+
+// afterRace corrects the refusal of an update if another host has just made one. The same file from all hosts counts as
+// one update, unless the winner's file has `replaced` an edit on this host.
+func (d *Daemon) afterRace(ctx context.Context, refusal wire.UpdateAnswer, text []byte, replaced bool) wire.UpdateAnswer {
+	waiting, cancel := context.WithTimeout(ctx, raceTime)
+	defer cancel()
+	var won activation
+	var active, winner string
+	for pending := true; pending && waiting.Err() == nil; {
+		d.query(waiting, func() {
+			m := d.core.Manager()
+			pending, won, active, winner = m != nil && m.Update != nil, d.latest, d.core.Text(), d.conf().NodeName(d.latest.from)
+		})
+		if pending {
+			wait.Sleep(waiting, 20*time.Millisecond)
+		}
+	}
+	switch raced := time.Since(won.at) < raceTime && won.from != d.self && refusal.To > won.old; {
+	case !raced || refusal.To > won.version:
+	case string(conf.Portable(text)) == active && !replaced:
+		return wire.UpdateAnswer{From: won.old, To: won.version}
+	default:
+		refusal.From = won.old
+		refusal.Problem = wire.LostRace(won.old, refusal.To, won.version) + "\nAnother file has just been activated from " + winner + "; this one was not applied."
+	}
+	return refusal
 }
 
 // update is Update for a file that may release a VM.
 func (d *Daemon) update(ctx context.Context, base, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error) {
 	d.awaitKeyChange(ctx)
-	ownFile := base == "" && filepath.Base(file) == filepath.Base(d.o.Config)
 	base = cmp.Or(base, conf.ReadMarker(d.o.Config).Base(text))
 	text = conf.Portable(text)
 	doc, err := conf.Parse(file, text)
 	if err != nil {
 		return wire.UpdateAnswer{Faults: strings.Split(err.Error(), "\n")}, nil
 	}
-	v, err := d.validate(ctx, doc, true)
+	v, err := d.validate(ctx, doc, true, release)
 	c, _ := doc.Config()
 	switch {
 	case errors.Is(err, errUnchecked):
@@ -50,9 +88,6 @@ func (d *Daemon) update(ctx context.Context, base, file string, text []byte, rel
 	}
 	faults.Sort()
 	var errs, warnings []string
-	if ownFile {
-		warnings = d.takeLostEdit()
-	}
 	if err := c.Runnable(); err != nil && len(faults.Errors()) == 0 {
 		errs = append(errs, file+": "+err.Error())
 	}
@@ -83,7 +118,7 @@ func (d *Daemon) update(ctx context.Context, base, file string, text []byte, rel
 		}
 		return proposed
 	})
-	answer := wire.UpdateAnswer{From: r.From, To: r.To, Problem: r.Problem, Warnings: warnings}
+	answer := wire.UpdateAnswer{From: r.From, To: c.Version, Problem: r.Problem, Warnings: warnings}
 	switch {
 	case r.Result == cluster.Success || r.Result == cluster.Warning:
 		answer.Undone = undone

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
@@ -29,7 +30,7 @@ func (d *Daemon) Check(ctx context.Context, text []byte) (wire.CheckAnswer, erro
 	if err != nil {
 		return wire.CheckAnswer{Findings: toWire(err.(conf.Faults))}, nil
 	}
-	v, err := d.validate(ctx, doc, false)
+	v, err := d.validate(ctx, doc, false, nil)
 	return wire.CheckAnswer{Findings: toWire(v.findings), Effects: toWire(v.effects)}, err
 }
 
@@ -39,7 +40,7 @@ var errUnchecked = &wire.Refusal{Code: wire.Busy,
 
 // validate runs the Validator outside the event loop. If it hangs, as on a failed disk, the error is
 // errUnchecked.
-func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying bool) (verdict, error) {
+func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying bool, release *rgmanager.Release) (verdict, error) {
 	text, err := d.Config(ctx, 0)
 	if err != nil {
 		return verdict{}, err
@@ -58,7 +59,12 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 	v, err := wait.Call(end, func(ctx context.Context) (verdict, error) {
 		ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 		defer cancel()
-		forecast, _ := d.Forecast(ctx, next.Bytes(), "") // it fails only for an update that is refused
+		forecast, _ := d.Forecast(ctx, next.Bytes()) // it fails only for an update that is refused
+		for i, impact := range forecast {
+			if release != nil && impact.Service == release.Service {
+				forecast[i].Released, forecast[i].Stops, forecast[i].To = true, false, impact.From
+			}
+		}
 		findings, effects := d.o.Validate(ctx, next, active, &st, forecast, applying)
 		return verdict{findings, effects, config, active}, nil
 	})

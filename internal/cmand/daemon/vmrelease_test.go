@@ -73,20 +73,8 @@ func TestReleaseKeepsTheGuestRunning(t *testing.T) {
 
 func TestFailedReleaseLeavesTheVMProtected(t *testing.T) {
 	for want, arrange := range map[string]func(*testing.T, *daemontest.Cluster, *releaseHooks){
-		"cannot define it in libvirt on node1: disk full": func(_ *testing.T, _ *daemontest.Cluster, h *releaseHooks) {
-			h.persist = func(cluster.NodeID) error { return errors.New("disk full") }
-		},
-		"libvirtd did not answer in time": func(_ *testing.T, _ *daemontest.Cluster, h *releaseHooks) {
-			h.persist = func(cluster.NodeID) error { time.Sleep(time.Minute); return nil }
-		},
 		"node3: no agent": func(_ *testing.T, _ *daemontest.Cluster, h *releaseHooks) {
 			h.stage = func() []string { return []string{"no agent"} }
-		},
-		"version": func(t *testing.T, c *daemontest.Cluster, h *releaseHooks) {
-			h.persist = func(cluster.NodeID) error {
-				_, err := c.Node(3).Update(t.Context(), "", "c", []byte(config(3, 2, vmA+`<vm name="b" autostart="0"/>`)))
-				return err
-			}
 		},
 		"vm:b depends on vm:a": func(t *testing.T, c *daemontest.Cluster, _ *releaseHooks) {
 			push(t, c, 2, 2, vmA+`<vm name="b" autostart="0" depend="vm:a"/>`)
@@ -119,62 +107,69 @@ func TestUnfreezeDuringAReleaseDoesNotStopTheGuest(t *testing.T) {
 	})
 }
 
-// The VM has no definition on its new node, so the release must fail.
-func TestVMThatMovesDuringAReleaseStaysManaged(t *testing.T) {
-	for _, staged := range []bool{false, true} {
-		releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, hooks *releaseHooks) {
-			migrate := sync.OnceFunc(func() {
-				act(t, c, 1, wire.Action{Verb: cluster.Migrate, Service: "vm:a", Target: 2}, cluster.Success)
+// A removal stops no guest, wherever in a move or a restart it arrives.
+func TestRemovalDuringAnOperation(t *testing.T) {
+	for _, verb := range []cluster.Verb{cluster.Migrate, cluster.Relocate, cluster.Restart} {
+		for gap := time.Duration(0); gap < 3*time.Second; gap = 3*gap + time.Millisecond {
+			releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, _ *releaseHooks) {
+				action := wire.Action{Verb: verb, Service: "vm:a"}
+				if verb != cluster.Restart {
+					action.Target = 2
+				}
+				go c.Node(1).Act(t.Context(), action)
+				time.Sleep(gap)
+				push(t, c, 3, 2, "")
+				c.Pass(5 * time.Minute)
+				st, _ := c.Node(2).Status(t.Context())
+				if on, _ := c.World.Running("a"); len(on) != 1 || len(st.Services) != 0 {
+					t.Errorf("%v after %v: the guest runs on %v, and the services are %v; want one unmanaged guest", verb, gap, on, st.Services)
+				}
 			})
-			if staged {
-				hooks.stage = func() []string { migrate(); return nil }
-			} else {
-				hooks.persist = func(cluster.NodeID) error { migrate(); return nil }
-			}
-			if _, err := c.Node(2).Release(t.Context(), "vm:a"); err == nil || !strings.Contains(err.Error(), "moved meanwhile") {
-				t.Errorf("Release = %v; want a refusal", err)
-			}
-			c.Pass(time.Minute)
-			if s := c.Service(3, "vm:a"); s.State != cluster.Started || s.Owner != 2 || s.Flags != 0 {
-				t.Errorf("the VM is %+v; want it started on node 2", s)
-			}
-		})
+		}
 	}
 }
 
-// The cmand that got the request dies before or after it has proposed the update.
-func TestDeathOfCmandDuringAReleaseLeavesNothingFrozen(t *testing.T) {
-	for _, proposed := range []bool{false, true} {
+func TestGuestThatCannotBeDefinedKeepsRunning(t *testing.T) {
+	for _, persist := range []func(cluster.NodeID) error{
+		func(cluster.NodeID) error { return errors.New("disk full") },
+		func(cluster.NodeID) error { time.Sleep(time.Minute); return nil },
+	} {
 		releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, hooks *releaseHooks) {
-			pause := func() { time.Sleep(10 * time.Second) }
-			if proposed {
-				hooks.stage = func() []string { pause(); return nil }
-			} else {
-				hooks.persist = func(cluster.NodeID) error { pause(); return nil }
-			}
-			go c.Node(2).Release(t.Context(), "vm:a")
-			c.Pass(5 * time.Second)
-			c.Kill(2)
-			c.Start(2)
-			wantUndisturbed(t, c, !proposed)
+			hooks.persist = persist
+			push(t, c, 2, 2, "")
+			wantUndisturbed(t, c, false)
+			c.Pass(time.Minute)
 		})
 	}
 }
 
-func TestVMFailsOverIfItsOwnerDiesDuringTheRelease(t *testing.T) {
+func TestDeathOfCmandDuringAReleaseLeavesNothingFrozen(t *testing.T) {
 	releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, hooks *releaseHooks) {
-		hooks.persist = func(cluster.NodeID) error {
-			c.PowerOff(1)
-			time.Sleep(time.Minute)
-			return nil
+		hooks.stage = func() []string { time.Sleep(10 * time.Second); return nil }
+		go c.Node(2).Release(t.Context(), "vm:a")
+		c.Pass(5 * time.Second)
+		c.Kill(2)
+		c.Start(2)
+		wantUndisturbed(t, c, false)
+	})
+}
+
+// The guard refuses a second copy until the node that ran the guest has been fenced.
+func TestGuardProtectsARemovedVM(t *testing.T) {
+	releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, _ *releaseHooks) {
+		ask := func(on cluster.NodeID, refusal string) {
+			t.Helper()
+			a, err := c.Node(on).ManualStart(t.Context(), wire.ManualStart{Service: "vm:a", Released: true})
+			if err != nil || (a.Result == cluster.Success) != (refusal == "") || !strings.Contains(a.Problem, refusal) {
+				t.Errorf("a start on node %d: %+v, %v; want the refusal %q", on, a, err, refusal)
+			}
 		}
-		if _, err := c.Node(2).Release(t.Context(), "vm:a"); err == nil {
-			t.Error("the release succeeded without the owner")
-		}
-		c.Pass(time.Minute)
-		if on, _ := c.World.Running("a"); len(on) != 1 || c.Service(2, "vm:a").Flags != 0 {
-			t.Errorf("the VM runs on %v: %+v", on, c.Service(2, "vm:a"))
-		}
+		push(t, c, 2, 2, "")
+		ask(2, "still runs on node1")
+		ask(1, "")
+		c.PowerOff(1)
+		c.Pass(10 * time.Minute)
+		ask(2, "")
 	})
 }
 
@@ -220,6 +215,10 @@ func TestReleaseDuringARollingUpgrade(t *testing.T) {
 			o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: rgmanager.OldestProtocol}
 		}
 	}, func(t *testing.T, c *daemontest.Cluster) {
+		got, err := c.Node(1).Update(t.Context(), "", "c", []byte(config(3, 2, "")))
+		if err != nil || !strings.Contains(strings.Join(got.Faults, ""), "while a member runs release 0.12") {
+			t.Errorf("a plain removal: %+v, %v; want a refusal", got, err)
+		}
 		if _, err := c.Node(1).Release(t.Context(), "vm:a"); err != nil {
 			t.Errorf("Release = %v; want success", err)
 		}

@@ -24,7 +24,11 @@ const (
 )
 
 func (x *Executor) keeper(c *conf.Config) vmrecord.Keeper {
-	return vmrecord.Keeper{Host: x.Hypervisor, Store: x.Records, Conf: c, Legacy: x.Kept, Warn: x.Warn}
+	k := vmrecord.Keeper{Host: x.Hypervisor, Store: x.Records, Conf: c, Legacy: x.Kept, Warn: x.Warn}
+	if x.guard != nil {
+		k.Ignores = x.guard.noteOwnDefinition
+	}
+	return k
 }
 
 func (x *Executor) refreshRecord(ctx context.Context, a local.RefreshRecord, t *local.Task) rgmanager.Event {

@@ -49,17 +49,18 @@ type checks struct {
 
 	due      []string // services that wait for a check, the least recently checked first
 	running  map[string]*Task
-	last     map[string]time.Time // when the latest check began
-	graceEnd map[string]time.Time // until when the recovery of a destroyed VM is delayed; see rebootGrace
-	stopped  map[string]bool      // VMs that libvirt has reported as stopped; see confirmStops
-	off      map[string]string    // the cluster.Health.Off of the latest failure that this node has reported
-	deep     map[string]time.Time // when the latest check that runs status_program began
-	logged   map[string]string    // the problem that was logged last; empty if the service is healthy
-	silent   map[string]bool      // services whose latest check got no answer
+	last     map[string]time.Time   // when the latest check began
+	graceEnd map[string]time.Time   // until when the recovery of a destroyed VM is delayed; see rebootGrace
+	stopped  map[string]bool        // VMs that libvirt has reported as stopped; see confirmStops
+	off      map[string]string      // the cluster.Health.Off of the latest failure that this node has reported
+	deep     map[string]time.Time   // when the latest check that runs status_program began
+	logged   map[string]string      // the problem that was logged last; empty if the service is healthy
+	failures map[string][]time.Time // the failures of status_program that __max_failures has tolerated
+	silent   map[string]bool        // services whose latest check got no answer
 }
 
 func newChecks() checks {
-	return checks{offWhileFrozen: map[string]bool{}, off: map[string]string{},
+	return checks{offWhileFrozen: map[string]bool{}, off: map[string]string{}, failures: map[string][]time.Time{},
 		stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, logged: map[string]string{}, silent: map[string]bool{}}
 }
 
@@ -75,6 +76,7 @@ func (c *Core) check(name string) (a Check, due bool) {
 		delete(c.checks.deep, name)
 		delete(c.checks.logged, name)
 		delete(c.checks.silent, name)
+		delete(c.checks.failures, name)
 		return a, false
 	}
 	svc := m.Conf().Service(name)
@@ -189,6 +191,10 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 		return // another operation has begun since the check started
 	}
 	c.checks.silent[a.Service] = end.Err != nil
+	if end.Err == nil && end.Health.ProgramFailed && c.toleratesFailure(a.Service) {
+		c.log(LevelWarn, "status_program failed, which __max_failures tolerates", "service", a.Service, "state", end.Health.Detail)
+		end.Health.OK, end.Health.ProgramFailed, end.Health.Detail, end.Health.Failure = true, false, "", nil
+	}
 	end.Health = c.withHang(a.Service, c.explainPause(a.Service, end.Health))
 	if end.Err == nil && end.Health.OK && end.Health.Partial != c.replica.Manager().Services[a.Service].Partial {
 		c.multicast(rgmanager.Partial{Node: c.local, At: c.timestamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
@@ -221,6 +227,21 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 		c.log(LevelWarn, "needs attention", "service", a.Service, "state", text)
 	}
 	c.checks.logged[a.Service] = text
+}
+
+// toleratesFailure records a failure of a VM's status_program, unless __max_failures has been reached.
+func (c *Core) toleratesFailure(service string) bool {
+	vm := c.Conf().Service(service).VM
+	if vm == nil || vm.FailureExpiry <= 0 {
+		return false
+	}
+	recent := slices.DeleteFunc(c.checks.failures[service], func(t time.Time) bool { return c.now.Sub(t) >= vm.FailureExpiry })
+	tolerated := len(recent) < vm.MaxFailures
+	if tolerated {
+		recent = append(recent, c.now)
+	}
+	c.checks.failures[service] = recent
+	return tolerated
 }
 
 // Killed records that the watchdog process has killed a VM. Call it before the result of a check that shows the loss.

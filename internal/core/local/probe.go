@@ -78,3 +78,6 @@ func (c *Core) endProbe(t *Task, a rgmanager.Probe, ev rgmanager.Event) bool {
 	c.syncHealth()
 	return true
 }
+
+// SwitchManager sets what this node's probes say about its rgmanager. A request with rgmanager.ManagerSwitched must follow.
+func (c *Core) SwitchManager(stopped bool) { c.self.ManagerStopped = stopped }

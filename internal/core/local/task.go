@@ -327,7 +327,7 @@ func (c *Core) withOrigin(a rgmanager.Action, ev rgmanager.Event) rgmanager.Even
 		return ev
 	case rgmanager.Probed:
 		ev.Node, ev.At = c.local, c.timestamp()
-		ev.Storage = c.storageReport()
+		ev.Storage, ev.ManagerStopped = c.storageReport(), c.self.ManagerStopped
 		return ev
 	case rgmanager.Fenced:
 		ev.At = c.timestamp()

@@ -125,7 +125,7 @@ func (m *Manager) delaysDrain(s *service) bool {
 		return false
 	}
 	n, t := m.node(s.Owner), m.Rolling.active()
-	awaited := n.Drained && n.Drain != nil && !n.Drain.BusyOver
+	awaited := n.drained() && n.Drain != nil && !n.Drain.BusyOver
 	reboots := t != nil && t.Node == s.Owner
 	return awaited && m.pinned(s, forDrain) == pinGuestBusy && (reboots || m.hasOtherNode(s))
 }

@@ -38,8 +38,23 @@ func (m *Manager) drain(r Request) {
 // pursue makes a request the goal of its node. A request without an ID comes from a rolling reboot, and gets no
 // reply.
 func (m *Manager) pursue(r Request) {
+	n := m.node(r.Target)
+	if r.Verb == cluster.Undrain && n.ManagerStopped {
+		n.Drained = false
+		m.intentChanged()
+		m.replyNow(&r, cluster.Success, 0, reason.New(whyAwaitsManager, m.nodeName(r.Target)).String())
+		return
+	}
+	m.changeGoal(r, func() {
+		n.Drained = r.Verb == cluster.Drain
+		m.intentChanged()
+	})
+}
+
+// changeGoal begins a drain or an undrain. `set` stores its reason.
+func (m *Manager) changeGoal(r Request, set func()) {
 	id, n, drained := r.Target, m.node(r.Target), r.Verb == cluster.Drain
-	if n.Drain != nil && n.Drained != drained {
+	if n.Drain != nil && n.drained() != drained {
 		m.reverse(r)
 	}
 	if n.Drain == nil {
@@ -47,8 +62,7 @@ func (m *Manager) pursue(r Request) {
 	} else {
 		n.Drain.Joined = append(n.Drain.Joined, r)
 	}
-	n.Drained = drained
-	m.intentChanged()
+	set()
 	for _, s := range m.order {
 		if s.Owner == id || s.Home == id {
 			m.retryMove(s)
@@ -136,7 +150,7 @@ func (m *Manager) noteUnmoved(id cluster.NodeID, name string, why reason.Reason)
 // drainMove returns the job that moves a service off its drained owner, or records why the service stays.
 func (m *Manager) drainMove(s *service) *job {
 	id := s.Owner
-	if !m.node(id).Drained {
+	if !m.node(id).drained() {
 		return nil
 	}
 	p := m.pinned(s, forDrain)
@@ -153,6 +167,9 @@ func (m *Manager) drainMove(s *service) *job {
 	m.setHome(s, id)
 	j := &job{Kind: s.moveKind(), Origin: id, Target: target, Drain: id,
 		Why: reason.New(whyNodeDrained, m.nodeName(id), m.why(s, target, online))}
+	if !m.node(id).Drained {
+		j.Why = reason.New(whyComma, reason.New(whyManagerStoppedOn, m.nodeName(id)), m.why(s, target, online))
+	}
 	if refusal := m.cpuRefusal(s, target); !refusal.IsZero() && !m.Locked && m.mayMove(s, id, target) {
 		j.Kind = relocate
 		j.addReason(refusal)
@@ -213,7 +230,7 @@ func (m *Manager) awaitsMembers(id cluster.NodeID) bool {
 		return false
 	}
 	toMove := func(s *service) bool {
-		return !s.Frozen && (n.Drained && s.MayRun.Has(id) || !n.Drained && s.Home == id)
+		return !s.Frozen && (n.drained() && s.MayRun.Has(id) || !n.drained() && s.Home == id)
 	}
 	if !slices.ContainsFunc(m.order, toMove) {
 		return false
@@ -231,12 +248,12 @@ func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 	n := m.node(id)
 	for _, s := range m.order {
 		_, noted := n.Drain.Failed[s.name]
-		hasLeft := !s.MayRun.Has(id) && (!noted || n.Drained && s.State == cluster.Started)
-		if isBack := !n.Drained && (!noted || s.Owner == id); hasLeft || isBack {
+		hasLeft := !s.MayRun.Has(id) && (!noted || n.drained() && s.State == cluster.Started)
+		if isBack := !n.drained() && (!noted || s.Owner == id); hasLeft || isBack {
 			continue
 		}
 		line := s.name + ": " + m.whyLeftOn(s, id).String()
-		if !n.Drained && s.Home == id {
+		if !n.drained() && s.Home == id {
 			later = append(later, line)
 		} else {
 			failed = append(failed, line)
@@ -261,7 +278,7 @@ func (m *Manager) whyLeftOn(s *service, id cluster.NodeID) reason.Reason {
 		cause = n.Drain.Failed[s.name]
 	}
 	switch there := s.MayRun.Has(id); {
-	case there && n.Drained && !n.isMember():
+	case there && n.drained() && !n.isMember():
 		return reason.New(whyUntilFenced, m.nodeName(id))
 	case s.State == cluster.Failed:
 		return reason.Combine(whyDetail, reason.New(whyHasFailed), cause)
@@ -286,7 +303,7 @@ func (m *Manager) moving(id cluster.NodeID) bool {
 		switch {
 		case j.Drain == id:
 			return true
-		case n.Drained:
+		case n.drained():
 			// A job may still move a service that noteUnmoved has recorded as not moved.
 			_, noted := n.Drain.Failed[s.name]
 			return noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id

@@ -33,7 +33,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	m.freeSlot()
 	m.noteMove(s, j, owner)
 	awaitedBy := j.Drain
-	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && !m.node(j.Target).Drained {
+	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && !m.node(j.Target).drained() {
 		awaitedBy = j.Target
 	}
 	if r != cluster.Success && !j.postponed {

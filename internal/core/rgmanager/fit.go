@@ -67,6 +67,8 @@ func (m *Manager) unavailable(id cluster.NodeID) reason.Code {
 		return whyClusterStopping
 	case n.PendingEviction != nil:
 		return whyEvictionPending
+	case n.ManagerStopped:
+		return whyManagerStopped
 	case n.Drained:
 		return whyDrained
 	}

@@ -14,8 +14,8 @@ import (
 
 // handover returns an error message if configuration c moves a resource unsafely, or "" if it does not.
 // Moving a resource out of a service that may be running is safe only under three conditions: c removes the
-// old service, the old service is not frozen, and the receiving service is not running and can therefore
-// wait.
+// old service, the old service is neither frozen nor a VM, and the receiving service is not running and can
+// therefore wait.
 func (m *Manager) handover(c *conf.Config) string {
 	holder := map[string]*conf.Service{}
 	for _, s := range m.order {
@@ -25,7 +25,7 @@ func (m *Manager) handover(c *conf.Config) string {
 			}
 		}
 	}
-	orphan := map[string]string{} // by resource: the service that still reserves it, having been removed while frozen
+	orphan := map[string]string{} // by resource: the service that still reserves it, having been removed without a stop
 	for _, name := range slices.Sorted(maps.Keys(m.Orphans)) {
 		for _, resource := range m.Orphans[name].Resources {
 			orphan[resource] = name
@@ -34,7 +34,7 @@ func (m *Manager) handover(c *conf.Config) string {
 	for _, to := range c.Services {
 		for _, name := range to.Resources {
 			if from := orphan[name]; from != "" && from != to.FullName() {
-				return fmt.Sprintf("Cannot move %s to %s: %s was removed while frozen and may be running on %s. Add that service again and disable it first.",
+				return fmt.Sprintf("Cannot move %s to %s: %s was removed without a stop and may be running on %s. Add that service again and disable it first.",
 					name, to.FullName(), from, m.names(m.Orphans[from].MayRun))
 			}
 			from := holder[name]
@@ -49,7 +49,7 @@ func (m *Manager) handover(c *conf.Config) string {
 			if stays != nil && slices.Contains(stays.Resources, name) {
 				continue // the two services will share the resource, which ccs_tool check reports
 			}
-			if stays != nil || old.Frozen || now != nil && len(now.MayRun) > 0 {
+			if stays != nil || old.Frozen || m.keepsRunning(old) || now != nil && len(now.MayRun) > 0 {
 				return fmt.Sprintf("Cannot move %s from %s to %s: %s may be running on %s. Disable it first.",
 					name, from.FullName(), to.FullName(), from.FullName(), m.names(old.MayRun))
 			}

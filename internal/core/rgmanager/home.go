@@ -38,7 +38,7 @@ func (m *Manager) updateHome(s *service, j *job) {
 // drained. If the move is only temporarily impossible, the service keeps its home node and returns later.
 func (m *Manager) returnMove(s *service) *job {
 	id := s.Home
-	if m.inMaintenance() || id == 0 || m.node(id).Drained {
+	if m.inMaintenance() || id == 0 || m.node(id).drained() {
 		return nil
 	}
 	staysOff := s.State == cluster.Disabled || s.State == cluster.Failed
@@ -89,7 +89,7 @@ func (m *Manager) returnObstacle(s *service, online cluster.NodeIDs) reason.Reas
 // stay applies nofailback when a node rejoins: services in a nofailback domain stay where the node's
 // shutdown moved them. It skips a drained node, because an undrain moves services back despite nofailback.
 func (m *Manager) stay(id cluster.NodeID) {
-	if m.node(id).Drained {
+	if m.node(id).drained() {
 		return
 	}
 	for _, s := range m.order {

@@ -11,9 +11,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Impacts forecasts what an update to a cluster.conf does to each service of the old and the new file. `released`
-// names a VM that the update releases, if any. The error says why the cluster would refuse the update.
-func (m *Manager) Impacts(text, released string) ([]cluster.Impact, error) {
+// Impacts forecasts what an update to a cluster.conf does to each service of the old and the new file.
+// The error says why the cluster would refuse the update.
+func (m *Manager) Impacts(text string) ([]cluster.Impact, error) {
 	before, err := m.settled()
 	if err != nil {
 		return nil, err
@@ -25,7 +25,7 @@ func (m *Manager) Impacts(text, released string) ([]cluster.Impact, error) {
 	}
 	strays := m.strays()
 	t.strays = maps.Clone(strays)
-	if err := t.update(text, released); err != nil {
+	if err := t.update(text); err != nil {
 		return nil, err
 	}
 	added := filter(t.m.order, func(s *service) bool { return m.Services[s.name] == nil })
@@ -57,14 +57,9 @@ func (m *Manager) noteLaterStops(updated *dryRun, impacts []cluster.Impact) erro
 }
 
 // update simulates an update, and the work that follows it.
-func (t *dryRun) update(text, released string) error {
+func (t *dryRun) update(text string) error {
 	t.request.ID = "update"
-	proposal := Proposed{ID: t.request.ID, From: t.m.lowestMember(), At: t.m.Now, Text: text}
-	if s := t.m.Services[released]; s != nil {
-		t.step(ReleaseProposed{proposal, Release{Service: released, Owner: s.Owner}})
-	} else {
-		t.step(proposal)
-	}
+	t.step(Proposed{ID: t.request.ID, From: t.m.lowestMember(), At: t.m.Now, Text: text})
 	t.run()
 	if reply := cmp.Or(t.reply, &Reply{Result: cluster.TryAgain}); reply.Result != cluster.Success {
 		return errors.New(cmp.Or(reply.Problem, reply.Result.String()))
@@ -126,6 +121,7 @@ func (m *Manager) impact(t *dryRun, name string, unmanaged stray) cluster.Impact
 	case len(was.MayRun) > 0:
 		i.Suspected = m.names(was.MayRun)
 	}
+	i.Released = was != nil && m.keepsRunning(was) && (s == nil || s.removed)
 	switch {
 	case i.From == "" && s != nil && t.m.holderMissing(name):
 		i.Problem = t.m.whyUnwatched(name)

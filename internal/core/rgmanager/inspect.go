@@ -92,9 +92,9 @@ func (m *Manager) LoadState(st cluster.Status) {
 	}
 	m.Timers, m.Update, m.Queued = map[uint64]*timer{}, nil, nil
 	for _, member := range st.Members {
-		n := &node{State: down, Drained: member.Drained}
+		n := &node{State: down, Drained: member.Drained, ManagerStopped: member.ManagerStopped}
 		if member.Online && member.Manager {
-			n = &node{State: ready, Online: true, Incarnation: m.nextOp().N, Drained: member.Drained}
+			n = &node{State: ready, Online: true, Incarnation: m.nextOp().N, Drained: member.Drained, ManagerStopped: member.ManagerStopped}
 		}
 		m.Nodes[member.ID] = n
 	}

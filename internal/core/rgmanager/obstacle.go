@@ -220,7 +220,7 @@ func (m *Manager) overcommitted(id cluster.NodeID, moved []*service) (list obsta
 
 // drainWarnings returns the lines of the check for the reply to a drain, which lists the leftovers itself.
 func (m *Manager) drainWarnings(id cluster.NodeID) (lines []string) {
-	if n := m.node(id); !n.Drained || !n.isMember() {
+	if n := m.node(id); !n.drained() || !n.isMember() {
 		return nil
 	}
 	list := m.unmanagedGuests(id)

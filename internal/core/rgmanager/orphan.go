@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// orphan is a service that the cluster does not manage but that may be running: it was frozen or disabled
+// orphan is a service that the cluster does not manage but that may be running: it was a VM, frozen or disabled
 // when it was deleted from cluster.conf, or a probe found it running although cluster.conf does not list it.
 // If the service is added again, it inherits MayRun, the nodes that may be running it.
 type orphan struct {

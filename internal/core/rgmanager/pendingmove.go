@@ -27,7 +27,7 @@ func (m *Manager) pendingMove(s *service, online cluster.NodeIDs) *cluster.Pendi
 		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: reason.New(whyAwaitsLogin).String()}
 	case m.awaitsResync(s):
 		return &cluster.PendingMove{Cause: cluster.MoveForShutdown, WaitsFor: m.resyncWait(s).String()}
-	case m.node(s.Owner).Drained:
+	case m.node(s.Owner).drained():
 		return &cluster.PendingMove{Cause: cluster.MoveForDrain, WaitsFor: m.drainDelay(s, online).String()}
 	case s.Home != 0 && s.Home != s.Owner && m.lists(s.Home):
 		return &cluster.PendingMove{Cause: cluster.MoveForReturn, Target: s.Home, WaitsFor: m.returnDelay(s, online).String()}
@@ -42,7 +42,7 @@ func (m *Manager) moveCause(j *job) cluster.MoveCause {
 	switch {
 	case j.Drain == j.Target:
 		return cluster.MoveForReturn
-	case m.node(j.Drain).Drained:
+	case m.node(j.Drain).drained():
 		return cluster.MoveForDrain
 	}
 	return cluster.MoveForShutdown
@@ -58,6 +58,9 @@ func (m *Manager) drainDelay(s *service, online cluster.NodeIDs) reason.Reason {
 
 // returnDelay returns why an idle service has not returned to its home node.
 func (m *Manager) returnDelay(s *service, online cluster.NodeIDs) reason.Reason {
+	if m.node(s.Home).ManagerStopped {
+		return reason.New(whyManagerStoppedOn, m.nodeName(s.Home))
+	}
 	if m.node(s.Home).Drained {
 		return reason.New(whyReturnsAfterUndrain, m.nodeName(s.Home))
 	}

@@ -20,6 +20,7 @@ const (
 	forBalance
 	forRebootStop
 	forDependencyStop
+	forManagerStop
 )
 
 // pin is a condition that can keep a service on its owner.
@@ -71,6 +72,7 @@ var pins = [...][]pin{
 	forShutdown:       {pinNotStarted, pinDependencyLost, pinDuplicate, pinStorageHangs, pinRemoved, pinCannotMigrate},
 	forRebalance:      {pinBusy, pinNotStarted, pinFrozen, pinUnlocated, pinStorageHangs, pinRemoved, pinCannotMigrate, pinMigrationPauses, pinGuestBusy},
 	forRebootStop:     {pinBusy, pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinGuestBusy},
+	forManagerStop:    {pinMaintenance, pinBusy, pinNotStarted, pinFrozen, pinUnlocated, pinStorageHangs, pinRemoved, pinGuestBusy},
 	forDependencyStop: {pinNotStarted, pinFrozen, pinDuplicate, pinStorageHangs, pinOwnerUnreported},
 	forBalance: {pinBusy, pinNotStarted, pinRemoved, pinCannotMigrate, pinOptedOut, pinMigrationPauses, pinFrozen,
 		pinUnlocated, pinStorageHangs, pinGuestBusy, pinOwnerLacksLibvirt, pinRests, pinUnsettled},

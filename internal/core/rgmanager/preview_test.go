@@ -101,7 +101,7 @@ func TestImpactOnAnAddedVM(t *testing.T) {
 		s.do("freeze new")
 		s.quietly("update", add("3", ""))
 		next := add("4", `<vm name="new" `+attribute+`/>`)
-		forecast, err := s.Manager().Impacts(next, "")
+		forecast, err := s.Manager().Impacts(next)
 		if err != nil {
 			t.Fatal(err)
 		}

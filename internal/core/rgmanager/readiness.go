@@ -162,6 +162,8 @@ func (m *Manager) absence(id cluster.NodeID) string {
 		return "the node is offline"
 	case !n.isMember():
 		return "cmand is not running"
+	case n.ManagerStopped:
+		return "rgmanager is stopped"
 	case n.Drained:
 		return "the node is drained"
 	default:

@@ -62,7 +62,7 @@ func (m *Manager) reconcileMove(s *service, p prompts) {
 // services that they prompt. Any other event can unblock a drain or a return.
 func (m *Manager) takePrompted() []*service {
 	if m.movesDue && m.Quorate {
-		drained := m.nodesWhere(func(n *node) bool { return n.Drained })
+		drained := m.nodesWhere((*node).drained)
 		for _, s := range m.order {
 			if s.Job == nil && (drained.Has(s.Owner) || s.Home != 0 && !drained.Has(s.Home)) {
 				m.prompt(s)
@@ -90,6 +90,9 @@ func (m *Manager) dueMove(s *service, p prompts) (j *job) {
 	mayAttempt := m.attemptObstacle(s).IsZero()
 	if j == nil && mayAttempt {
 		j = m.drainMove(s)
+	}
+	if j == nil {
+		j = m.managerStop(s)
 	}
 	offered := m.bestOffer(s, p.offers)
 	if j == nil && offered != s.Home {
@@ -134,11 +137,12 @@ func (m *Manager) attemptObstacle(s *service) reason.Reason {
 // afterJob prompts a service whose job has ended, and records a failed move so that it is not repeated at once.
 // `joined` lists the untried nodes that have become available during the job.
 func (m *Manager) afterJob(s *service, j *job, joined cluster.NodeIDs) {
-	m.movesDue = m.movesDue || j.Request != nil // the request may have made room
+	m.movesDue = m.movesDue || j.Request != nil              // the request may have made room
+	m.movesDue = m.movesDue || m.node(j.From).stopsManager() // other stops may have waited for this service
 	if j.Request != nil && !j.inPlace() {
 		joined = nil // an administrator has chosen the service's node
 	}
-	failedDrain := s.Owner != 0 && m.stays(s, j) && m.node(s.Owner).Drained
+	failedDrain := s.Owner != 0 && m.stays(s, j) && m.node(s.Owner).drained()
 	if s.Job == nil && !j.postponed && (failedDrain || m.refusedAtHome(s, j)) {
 		s.StuckOn = s.Owner
 	}

@@ -69,7 +69,7 @@ func (m *Manager) alone(j *job, others cluster.NodeIDs) bool {
 	if len(others) > 0 {
 		return false
 	}
-	if j.From == j.Origin && m.node(j.Origin).Drained {
+	if j.From == j.Origin && m.node(j.Origin).drained() {
 		return false
 	}
 	return !slices.ContainsFunc(m.ready(), func(id cluster.NodeID) bool { return id != j.Origin && !j.Tried.Has(id) })

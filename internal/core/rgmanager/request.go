@@ -14,6 +14,8 @@ func RequestID(ev Event) string {
 	switch ev := ev.(type) {
 	case Request:
 		return ev.ID
+	case ManagerSwitched:
+		return ev.ID
 	case RebootRequest:
 		return ev.ID
 	case DLMFenceRequested:
@@ -242,7 +244,7 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 		origin = r.Target
 	}
 	// Without an explicit target, use another node if the requesting one is drained or unhealthy.
-	elsewhere := r.Target == 0 && (m.node(origin).Drained || m.passedOver(s, origin))
+	elsewhere := r.Target == 0 && (m.node(origin).drained() || m.passedOver(s, origin))
 	v := m.fit(s, origin, m.eligible())
 	conflict := elsewhere || v.Rival != ""
 	switch {

@@ -249,6 +249,10 @@ func (m *Manager) advanceTurn(t *turn) (waiting reason.Reason) {
 	case cluster.RebootReturning:
 		if n.Drained && !t.Undrain { // an administrator wants the node drained
 			m.finishTurn(t, reason.Reason{})
+		} else if n.ManagerStopped {
+			n.Drained = false
+			m.intentChanged()
+			m.finishTurn(t, reason.New(whyManagerStoppedOn, m.nodeName(t.Node)))
 		} else if n.Drain == nil || n.Drained {
 			m.pursue(Request{By: t.By, Verb: cluster.Undrain, Target: t.Node})
 		}

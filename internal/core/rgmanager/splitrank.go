@@ -13,7 +13,7 @@ func (m *Manager) SplitRank(id cluster.NodeID) cluster.SplitRank {
 	if len(m.conf.Nodes) != 2 || !m.lists(id) {
 		return cluster.SplitRank{}
 	}
-	rank := cluster.SplitRank{Drained: m.node(id).Drained, Weight: uint16(min(m.serviceCount(id), math.MaxUint16-1))}
+	rank := cluster.SplitRank{Drained: m.node(id).drained(), Weight: uint16(min(m.serviceCount(id), math.MaxUint16-1))}
 	if m.conf.ChosenWinner() == id {
 		rank.Weight = math.MaxUint16
 	}

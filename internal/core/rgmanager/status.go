@@ -31,7 +31,8 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		n := m.node(id)
 		st.Members = append(st.Members, cluster.Member{Name: name, ID: id, Configured: configured,
 			Known: configured || n.Online || n.isMember(), Online: n.Online, Local: id == local, Manager: n.isMember() && !n.leaves() && !m.excluded(id),
-			Drained: n.Drained, Problem: cmp.Or(m.memberProblem(id), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
+			Drained: n.Drained, ManagerStopped: n.ManagerStopped && n.isMember(),
+			Problem: cmp.Or(m.memberProblem(id), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
 			NeededForQuorum: m.stopsCluster(id), Restarting: n.Restarting, Flapping: m.flaps(n), LeftRunning: m.holdingOrphans(id),
 			Damage: n.damage(), BootConflicts: m.bootConflicts(n), OlderConfig: m.olderConfig(n)})
 		m.showStorage(&st.Members[len(st.Members)-1])

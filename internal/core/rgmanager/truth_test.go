@@ -266,7 +266,7 @@ func (s forecastSite) compareUpdate(name string, edit func(rm conf.Element)) []c
 	editor.Bump()
 	next, _ := conf.Parse("next", editor.Bytes())
 	before := s.Status()
-	forecast, err := s.Manager().Impacts(string(next.Bytes()), "")
+	forecast, err := s.Manager().Impacts(string(next.Bytes()))
 	lines := conf.Consequences(conf.Diff(active, next), forecast)
 	s.quietly("update", string(next.Bytes()))
 	reply, operations := s.outcome()

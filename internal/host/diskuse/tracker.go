@@ -79,6 +79,14 @@ func (t *Tracker) Of(ctx context.Context, c *conf.Config, service string) VM {
 	return vm
 }
 
+// Released describes a VM that has left cluster.conf by its record, without the disks that are local to a host.
+func (t *Tracker) Released(ctx context.Context, c *conf.Config, service string) VM {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	svc := conf.Service{Type: "vm", Name: strings.TrimPrefix(service, "vm:"), VM: &conf.VM{}}
+	return t.read(ctx, c, &svc).Only(func(i Image) bool { return !i.Local })
+}
+
 func (t *Tracker) cached(c *conf.Config, service string) (_ VM, current bool) {
 	stored, _ := t.entries.Load(service)
 	e, _ := stored.(entry)
@@ -159,17 +167,26 @@ func (t *Tracker) Rivals(ctx context.Context, c *conf.Config, service string) []
 }
 
 // Unmanaged returns the running domains of this node that have no VM record, because they are no <vm> service.
-func (t *Tracker) Unmanaged(ctx context.Context, c *conf.Config) (guests []VM) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
-	defer cancel()
+func (t *Tracker) Unmanaged(ctx context.Context, c *conf.Config) []VM {
+	var domains []domxml.Domain
 	entries, _ := os.ReadDir(t.StatusDir) // it is missing until libvirtd has run
 	for _, e := range entries {
 		if name, ok := strings.CutSuffix(e.Name(), ".xml"); ok && c.Service("vm:"+name) == nil {
 			text, _ := os.ReadFile(filepath.Join(t.StatusDir, e.Name())) // the domain may just have stopped
 			if domain, err := domxml.ParseStatus(string(text)); err == nil {
-				guests = append(guests, Of(domain, func(image string) string { return t.resolve(ctx, image) }).Writing())
+				domains = append(domains, domain)
 			}
 		}
+	}
+	return t.Described(ctx, domains)
+}
+
+// Described describes running guests, also those of another host, with the names of their images resolved on this node.
+func (t *Tracker) Described(ctx context.Context, domains []domxml.Domain) (guests []VM) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	for _, domain := range domains {
+		guests = append(guests, Of(domain, func(image string) string { return t.resolve(ctx, image) }).Writing())
 	}
 	return guests
 }

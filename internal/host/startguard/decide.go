@@ -26,7 +26,8 @@ type Start struct {
 //
 // Without an index, the names of the VM records stand in for it. A damaged index thus stops no unrelated guest.
 func (g Guard) Examine(name, definition string) *Start {
-	vms, err := g.readIndex()
+	listed, err := g.readIndex()
+	vms := listed.VMs
 	if err != nil {
 		services, _ := vmrecord.InStateDir(g.StateDir, atomicfile.Disk{}).Services()
 		if slices.Contains(services, "vm:"+name) {
@@ -87,6 +88,28 @@ func checkDevices(guest, managed diskuse.VM) error {
 
 // Managed returns the VMs in the index. There are none if it is missing or damaged.
 func (g Guard) Managed() []diskuse.VM {
-	vms, _ := g.readIndex()
-	return vms
+	listed, _ := g.readIndex()
+	return listed.VMs
+}
+
+// Released returns the released VMs in the index.
+func (g Guard) Released() []Released {
+	listed, _ := g.readIndex()
+	return listed.Released
+}
+
+// ReleasedAs returns the released VMs of which a domain would be a second copy. The name alone identifies only one whose
+// UUID is unknown, because two hosts can have unrelated guests of one name.
+func (g Guard) ReleasedAs(name, definition string) []Released {
+	released := g.Released()
+	if len(released) == 0 {
+		return nil
+	}
+	domain, _ := domxml.Parse(definition) // a domain that cannot be read has neither UUID nor disks
+	guest := diskuse.Of(domain, diskuse.Resolve).Writing()
+	conflicts := guest.Conflicts()
+	return slices.DeleteFunc(released, func(r Released) bool {
+		byName := r.Name == name && (r.UUID == "" || guest.UUID == "")
+		return !byName && !guest.SameUUID(r.VM) && !conflicts(r.VM)
+	})
 }

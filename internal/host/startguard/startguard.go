@@ -48,8 +48,16 @@ type Guard struct {
 
 // index lists the managed VMs. It is kept in the state directory, so that it is there before cmand starts.
 type index struct {
-	Format int
-	VMs    []diskuse.VM
+	Format   int
+	VMs      []diskuse.VM
+	Released []Released `json:",omitempty"`
+}
+
+// Released is a VM that has left cluster.conf, and that a node still runs.
+type Released struct {
+	diskuse.VM
+	// Here is set if that is only this node.
+	Here bool `json:",omitempty"`
 }
 
 func (g Guard) indexFile() string { return filepath.Join(g.StateDir, "guard.json") }
@@ -58,13 +66,13 @@ func (g Guard) runFile(names ...string) string {
 	return filepath.Join(g.RunDir, "guard", filepath.Join(names...))
 }
 
-func (g Guard) readIndex() ([]diskuse.VM, error) {
+func (g Guard) readIndex() (index, error) {
 	var i index
 	text, err := os.ReadFile(g.indexFile())
 	if err == nil && (json.Unmarshal(text, &i) != nil || i.Format != fileFormat) {
 		err = fmt.Errorf("%s is not a list of VMs in format %d", g.indexFile(), fileFormat)
 	}
-	return i.VMs, err
+	return i, err
 }
 
 func (g Guard) expand(script string) []byte {
@@ -75,11 +83,11 @@ func (g Guard) expand(script string) []byte {
 	return []byte(strings.NewReplacer("@DIR@", cluster.ShellWord(g.runFile()), "@ROOT@", g.Root, "@PROGRAM@", words[0], "@COMMAND@", strings.Join(words, " ")).Replace(script))
 }
 
-// WriteIndex lists the managed VMs, unless the index is current. The checks before a write to a device read it even if
+// WriteIndex lists the managed and the released VMs, unless the index is current. The checks before a write to a device read it even if
 // there is no hook.
-func (g Guard) WriteIndex(vms []diskuse.VM) error {
+func (g Guard) WriteIndex(vms []diskuse.VM, released ...Released) error {
 	slices.SortFunc(vms, func(a, b diskuse.VM) int { return strings.Compare(a.Name, b.Name) })
-	text, err := json.Marshal(index{fileFormat, vms})
+	text, err := json.Marshal(index{fileFormat, vms, released})
 	if err != nil || hasContent(g.indexFile(), text) {
 		return err
 	}
@@ -88,8 +96,8 @@ func (g Guard) WriteIndex(vms []diskuse.VM) error {
 
 // Install writes the index and the hook, unless they are current. `awaitLibvirt` returns when libvirt's daemon
 // accepts connections; until then it ignores a request to look for hooks.
-func (g Guard) Install(vms []diskuse.VM, awaitLibvirt func() error) error {
-	if err := g.WriteIndex(vms); err != nil {
+func (g Guard) Install(vms []diskuse.VM, awaitLibvirt func() error, released ...Released) error {
+	if err := g.WriteIndex(vms, released...); err != nil {
 		return err
 	}
 	hook, script, unloaded := g.Root+HookFile, g.expand(hookScript), g.runFile("unloaded")

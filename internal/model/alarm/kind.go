@@ -140,7 +140,7 @@ var Kinds = []Kind{
 	{LinkDown, Warning, IncidentDelay, transient, "Repair the link while the cluster uses the others.", "corosync-cfgtool -s", ofNode},
 	{ClockWrong, Warning, bootDelay, transient, "Synchronize its clock.", "chronyc makestep || systemctl restart systemd-timesyncd", ofCluster},
 	{BootConflict, Warning, defectDelay, lasting, "Disable these units before the node boots again. That stops no guest.", "", ofCluster},
-	{ConfigOlder, Warning, defectDelay, lasting, "Restore the file. If a tool such as Puppet has replaced it, give that tool the active version too.", "", ofCluster},
+	{ConfigOlder, Warning, defectDelay, lasting, "Activate the file with cman_tool version -r, or restore the active one. If a tool such as Puppet has replaced it, give that tool the active version too.", "", ofCluster},
 	{OutageInactive, Warning, bootDelay, transient, "Fix the cause. Until then, a network outage stops the guests.", "", ofNode},
 	{HeuristicFails, Notice, 0, lasting, "Repair what the heuristic tests.", "tail /var/log/cluster/qdiskd.log", ofNode},
 	{NoSharedStorage, Notice, 0, lasting, "Install what is missing, or remove the storage from the configuration.", "", ofCluster},

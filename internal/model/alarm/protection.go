@@ -26,7 +26,7 @@ func (l *lister) protection(report cluster.Protection) {
 		a := l.addNode(cmp.Or(defectCodes[d.Kind], Code(d.Kind)), d.Node, d.Text)
 		a.plannedIf(rolling(l.Status) && a.Severity < Critical) // a rebooting host takes its BMC and its paths along
 	}
-	drained := slices.ContainsFunc(l.Members, func(m cluster.Member) bool { return m.Drained })
+	drained := slices.ContainsFunc(l.Members, func(m cluster.Member) bool { return m.Emptied() })
 	for _, r := range report.Risks {
 		explained := l.explains(r)
 		// A migration changes the node and the services of a risk, but not its kind.

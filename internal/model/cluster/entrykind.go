@@ -26,6 +26,7 @@ const (
 	EntryEject         EntryKind = "eject"
 	EntryReplaceDisk   EntryKind = "replace-disk"
 	EntryMoveDisplay   EntryKind = "move-display"
+	EntryOwnDefinition EntryKind = "ignore-definition"
 	EntryGrowDisk      EntryKind = "grow-disk"
 	EntryLendDisk      EntryKind = "lend-disk"
 	EntryGuardOverride EntryKind = "guard-override"
@@ -75,7 +76,7 @@ var EntryKinds = map[Effect][]EntryKind{
 	MovesLive: {Migrate.Entry(), Drain.Entry(), Undrain.Entry(), Rebalance.Entry(), EntryFailback, EntryBalance},
 	Remarks: {Lock.Entry(), Unlock.Entry(), MaintenanceOn.Entry(), MaintenanceOff.Entry(),
 		EntryWait, EntryReady, EntryPostpone, EntryHold, EntryAnnounce, EntryEject, EntryReplaceDisk, EntryGrowDisk, EntryLendDisk, EntryMoveDisplay,
-		EntryHardStop, EntryGuardOverride, EntryRecord, EntryRestore, EntryConsoleOpen, EntryConsoleClose,
+		EntryOwnDefinition, EntryHardStop, EntryGuardOverride, EntryRecord, EntryRestore, EntryConsoleOpen, EntryConsoleClose,
 		EntryFence, EntryUnfence, EntryEvict, EntryPowerOn,
 		EntryRebootRequest, EntryCancelReboot, EntryReboot, EntryRebootSkipped, EntryRebootCancelled,
 		EntryUpdate, EntryQuorum, EntryVote, EntryExpected, EntryRing},

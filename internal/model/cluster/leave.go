@@ -14,7 +14,7 @@ func (st Status) LeaveNotice(id NodeID) string {
 	needed, alone := false, true
 	for _, m := range st.Members {
 		needed = needed || m.ID == id && m.NeededForQuorum
-		alone = alone && (m.ID == id || !m.Manager)
+		alone = alone && (m.ID == id || !m.Manager || m.ManagerStopped)
 	}
 	var names []string
 	for _, s := range st.Services {

@@ -134,6 +134,9 @@ type Impact struct {
 	Stops     bool   `json:"stops,omitempty"`   // it is stopped, even if it is then started again
 	Frozen    bool   `json:"frozen,omitempty"`  // it is frozen now
 	Suspected string `json:"may_run,omitempty"` // the nodes that may be running it, if none is known to
+	// Released is set if the VM leaves cluster.conf, and its guest is left alone. Advice is what that guest then needs.
+	Released bool   `json:"released,omitempty"`
+	Advice   string `json:"advice,omitempty"`
 	// StopsLater is set if the update has it stopped when a pending fencing has succeeded.
 	StopsLater bool `json:"stops_later,omitempty"`
 	// Problem is why it does not run afterwards, or else the rule that it then breaks by running on To.

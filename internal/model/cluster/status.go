@@ -132,6 +132,8 @@ type Member struct {
 	QuorumDevice bool   `json:"quorum_device"`          //
 	Drained      bool   `json:"drained,omitempty"`      // clusvcadm --drain: nothing is started there
 	ClockOffset  *int64 `json:"clock_offset,omitempty"` // offset from the clock of most members, in ms; nil if unknown
+	// ManagerStopped is set after `service rgmanager stop`. The node is a member, and takes no services.
+	ManagerStopped bool `json:"rgmanager_stopped,omitempty"`
 	// Flapping is set if the node has been lost three times in the last hour, without being fenced.
 	Flapping bool `json:"flapping,omitempty"`
 	// Damage has the events that this node has found, and that may have harmed the data of a VM.
@@ -295,3 +297,6 @@ func Clock(seconds int64) string { return time.Unix(seconds, 0).Format(time.Time
 func (st Status) AwaitsFencing(id NodeID) bool {
 	return slices.ContainsFunc(st.Fencing, func(f Fencing) bool { return f.Node == id })
 }
+
+// Emptied reports whether an administrator keeps services off the node, by a drain or by stopping rgmanager.
+func (m Member) Emptied() bool { return m.Drained || m.ManagerStopped }

@@ -3,6 +3,7 @@ package conf
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,6 +36,9 @@ func (d *Document) Beside(running *Document, consequences []Consequence) Faults 
 		if c.Harm || c.Effect == Removed || c.Effect == Whole {
 			severity = Warning
 		}
+		if c.stopsGuest {
+			severity = Error
+		}
 		if element, name, ok := strings.Cut(c.Service, ":"); ok {
 			report(severity, element, "name", name, "%s", c)
 		}
@@ -47,6 +51,8 @@ type Consequence struct {
 	Change
 	Does string // empty if the change concerns no service
 	Harm bool   // a service is stopped, restarted, moved or misplaced, or a stopped one is started
+
+	stopsGuest bool // release 0.12 would stop the removed VM
 }
 
 // String returns a text such as `vm:web removed (WILL BE STOPPED on node1)`.
@@ -85,18 +91,25 @@ func Consequences(changes []Change, forecast []cluster.Impact) (all []Consequenc
 	return all
 }
 
+// OtherConsequences words what the release of a VM does to the other services.
+func OtherConsequences(released string, forecast []cluster.Impact) []Consequence {
+	return slices.DeleteFunc(Consequences(nil, forecast), func(c Consequence) bool { return c.Service == released })
+}
+
 // with words the impact of an update on the service of a change. It names no node for a start, because that depends
 // on the order in which other operations end.
 func (c Change) with(i cluster.Impact) Consequence {
 	name, isVM := strings.CutPrefix(c.Service, "vm:")
-	harm := func(text string) Consequence { return Consequence{c, text + suffix(": ", i.Problem), true} }
+	harm := func(text string) Consequence {
+		return Consequence{Change: c, Does: text + suffix(": ", i.Problem), Harm: true}
+	}
 	stop := "WILL BE STOPPED on " + cmp.Or(i.From, i.Suspected)
-	removes := c.Effect == Removed && i.From != "" && !i.Frozen // also if the stop must wait for its node
+	removes := c.Effect == Removed && i.From != "" && !i.Frozen && !i.Released // also if the stop must wait for its node
 	switch {
 	case c.Effect == Added:
-		return Consequence{c, added(i, isVM), i.Stops}
+		return Consequence{Change: c, Does: added(i, isVM), Harm: i.Stops}
 	case removes && isVM:
-		return harm(stop + "; to keep it running, use ccs --releasevm " + name)
+		return Consequence{Change: c, Does: stop + " while a member runs release 0.12; disable it first, or use ccs --releasevm " + name, Harm: true, stopsGuest: true}
 	case removes || i.Stops && i.To == "":
 		return harm(stop)
 	case i.Stops:
@@ -104,7 +117,7 @@ func (c Change) with(i cluster.Impact) Consequence {
 	case c.Effect == Indirect && i.From == "" && i.To != "":
 		return harm("WILL BE STARTED; to keep it off, disable it")
 	case i.From == "":
-		return Consequence{c, cmp.Or(suffix("may still be running on ", i.Suspected), "not running"), false}
+		return Consequence{Change: c, Does: cmp.Or(suffix("may still be running on ", i.Suspected), "not running")}
 	case i.To != i.From:
 		return harm("WILL BE MIGRATED from " + i.From + " to " + i.To)
 	case c.Effect == Whole && !i.Frozen:
@@ -114,12 +127,14 @@ func (c Change) with(i cluster.Impact) Consequence {
 	case i.Problem != "":
 		return harm("keeps running on " + i.From + ", AGAINST THE NEW RULES")
 	}
-	return Consequence{c, c.spares(i), false}
+	return Consequence{Change: c, Does: c.spares(i)}
 }
 
 // spares words a change that leaves its service running on the same node.
 func (c Change) spares(i cluster.Impact) string {
 	switch {
+	case i.Released:
+		return "left running on " + i.From + ", unmanaged and without failover" + suffix(". ", i.Advice)
 	case c.Effect == Removed:
 		return "left running on " + i.From + " and no longer managed, because it is frozen"
 	case c.Effect == NextStart:

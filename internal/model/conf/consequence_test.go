@@ -17,9 +17,10 @@ func TestConsequences(t *testing.T) {
 		harm   bool
 	}{
 		{Removed, impact{Suspected: "n2"}, "may still be running on n2", false},
-		{Removed, impact{From: "n1", Stops: true}, "WILL BE STOPPED on n1; to keep it running, use ccs --releasevm a", true},
-		{Removed, impact{From: "n1", To: "n1"}, "WILL BE STOPPED on n1; to keep it running, use ccs --releasevm a", true},
+		{Removed, impact{From: "n1", Stops: true}, "WILL BE STOPPED on n1 while a member runs release 0.12; disable it first, or use ccs --releasevm a", true},
+		{Removed, impact{From: "n1", To: "n1"}, "WILL BE STOPPED on n1 while a member runs release 0.12; disable it first, or use ccs --releasevm a", true},
 		{Removed, impact{From: "n1", To: "n1", Frozen: true}, "left running on n1 and no longer managed, because it is frozen", false},
+		{Removed, impact{From: "n1", To: "n1", Released: true, Advice: "Promote it"}, "left running on n1, unmanaged and without failover. Promote it", false},
 		{Immediate, impact{From: "n1", Stops: true, Problem: "why"}, "WILL BE STOPPED on n1: why", true},
 		{NextStart, impact{From: "n1", To: "n2", Stops: true}, "WILL BE STOPPED on n1, and started again", true},
 		{NextStart, impact{From: "n1", To: "n1"}, "applies at the next start; keeps running on n1", false},

@@ -290,6 +290,10 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	}
 	r.yes(e, "tunnelled", &vm.Tunnelled)
 	r.yes(e, "no_kill", &vm.NoKill)
+	r.number(e, "__max_failures", &vm.MaxFailures)
+	if within := e.SelectAttr("__failure_expire_time"); within != nil {
+		vm.FailureExpiry = Duration(within.Value)
+	}
 	r.wholeSeconds(e, "fault_timeout", &vm.FaultTimeout)
 	r.convergence(e, &vm)
 	r.optOut(e, "balance", &vm.NoBalance)

@@ -172,6 +172,7 @@ func (s Service) properties() []property {
 			property{key: "tunnelled", value: yes(vm.Tunnelled)}, property{key: "migration_mapping", value: vm.Mapping}, property{key: "use_virsh", value: vm.UseVirsh},
 			property{key: "status_program", hidden: vm.StatusProgram}, property{key: "hypervisor", value: vm.Hypervisor},
 			property{key: "hypervisor_uri", value: vm.HypervisorURI}, property{key: "migration_uri", value: vm.MigrationURI}, property{key: "no_kill", value: yes(vm.NoKill)},
+			property{key: "__max_failures", value: strconv.Itoa(vm.MaxFailures)}, property{key: "__failure_expire_time", value: sec(vm.FailureExpiry)},
 			property{key: "fault_timeout", value: sec(vm.FaultTimeout)}, property{key: "balance", value: yes(!vm.NoBalance)},
 			property{key: "start timeout", value: sec(vm.StartTimeout)}, property{key: "stop timeout", value: sec(vm.StopTimeout)},
 			property{key: "migrate timeout", value: vm.migrateTimeoutText()}, property{key: "migrate_auto_converge", value: yes(!vm.NoAutoConverge)},

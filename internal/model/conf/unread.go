@@ -87,10 +87,7 @@ func (r *reader) unread(root *etree.Element) {
 // definition in <resources> that e refers to, or e itself.
 func (r *reader) unreadInService(e, from *etree.Element) {
 	for _, a := range e.Attr {
-		switch {
-		case a.Key == "__max_failures" && e.Tag == "vm" && atoi(a.Value) > 0:
-			r.ignore(e, a.Key, "__max_failures is ignored for a VM: the first failed status check starts recovery")
-		case from != e && a.Key != "ref" && !strings.HasPrefix(a.Key, "__"):
+		if from != e && a.Key != "ref" && !strings.HasPrefix(a.Key, "__") {
 			r.ignore(e, a.Key, "%s is ignored on a reference; set it in <resources>", a.Key)
 		}
 	}

@@ -75,9 +75,12 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	if local.Exists && r.UUID != "" && !domxml.SameUUID(local.UUID, r.UUID) {
 		return r, nil // An unrelated VM has this name. The start itself reports the conflict.
 	}
-	if id, _, err := k.preserve(svc, local, r); err != nil {
+	if id, isNew, err := k.preserve(svc, local, r); err != nil {
 		return r, err
 	} else if id != "" {
+		if isNew && local.Exists {
+			k.noteOwnDefinition(svc, local, r, id)
+		}
 		k.Warn("replacing this node's copy of the VM with the cluster's record; 'cmand record restore' can bring the copy back", "service", name, "copy", id)
 	}
 	if !r.NVRAM.Exists() && k.variablesOfOther(svc, local, r.UUID) {
@@ -209,10 +212,21 @@ func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Loc
 		return nil
 	}
 	id, isNew, err := k.preserve(svc, local, newest)
-	if fromFile := newest.File.Named != nil; isNew && !fromFile && local.Definition != newest.Definition {
-		k.Warn("ignoring this node's definition of the VM, which differs from the cluster's record; edit a VM on the node that runs it", "service", svc.FullName(), "copy", id)
+	if isNew {
+		k.noteOwnDefinition(svc, local, newest, id)
 	}
 	return err
+}
+
+// noteOwnDefinition reports a copy that was just preserved, if its definition is not the record's.
+func (k Keeper) noteOwnDefinition(svc conf.Service, local Local, newest Record, id string) {
+	if fromFile := newest.File.Named != nil; fromFile || local.Definition == newest.Definition {
+		return
+	}
+	k.Warn("ignoring this node's definition of the VM, which differs from the cluster's record; edit a VM on the node that runs it", "service", svc.FullName(), "copy", id)
+	if k.Ignores != nil && local.Exists {
+		k.Ignores(svc.FullName(), id)
+	}
 }
 
 // removeConflicts removes domains that prevent libvirt from defining the VM: the same VM under

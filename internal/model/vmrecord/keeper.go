@@ -65,6 +65,8 @@ type Keeper struct {
 	// Legacy returns a definition that release 0.2.0 stored, and the modification time of its file.
 	Legacy func(svc *conf.Service) (definition string, modified int64)
 	Warn   func(text string, args ...any)
+	// Ignores is told of a definition that an administrator has made on this node, and that the record overrules. It may be nil.
+	Ignores func(service, copyID string)
 	// Unwatched explains, by service name, why Prepare must not use a record: the VM has been outside cluster.conf,
 	// and the holder has not looked at it since.
 	Unwatched map[string]string

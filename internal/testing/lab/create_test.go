@@ -10,7 +10,7 @@ import (
 
 // startCmand replaces systemctl on the lab's hosts, which have no systemd.
 const startCmand = `#!/bin/sh
-[ "$*" != "start cmand.service" ] || exec /etc/rc.boot cmand
+[ "$*" != "start cmand.service rgmanager.service" ] || exec /etc/rc.boot cmand
 `
 
 // TestCreateCluster creates a cluster and adds a node, each from a cluster.conf that was written manually.

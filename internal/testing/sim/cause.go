@@ -91,7 +91,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	case job == "recover":
 		ok = !m.Health.OK // its status check has failed
 	case job == "leave":
-		ok = s.left || p.core.Manager().Nodes[h.ID].PendingEviction != nil
+		ok = s.left || wanted(string(managerSwitch)) || p.core.Manager().Nodes[h.ID].PendingEviction != nil
 	case job == "stop", job == "disable":
 		ok = wanted("stop", "disable", "update") || c.Depend != ""
 	case job == "relocate", job == "migrate":

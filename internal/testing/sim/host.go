@@ -15,7 +15,8 @@ import (
 // host is a node: its power, its corosync, its disk, its hypervisor and what
 // runs there. It is the actual state, not what any node believes.
 type host struct {
-	blocksStarts bool // libvirtd answers no start
+	stoppedManager stoppedManager
+	blocksStarts   bool // libvirtd answers no start
 
 	*simhost.Host
 	s   *Sim

@@ -16,7 +16,7 @@ func (s *Sim) checkMoves(m *rgmanager.Manager) {
 		}
 		home := m.Services[svc.Name].Home
 		away := home != svc.Owner && m.Conf().NodeByID(home) != nil
-		due := st.Member(svc.Owner).Drained || away
+		due := st.Member(svc.Owner).Emptied() || away
 		if explained := svc.PendingMove != nil && svc.PendingMove.WaitsFor != ""; due && !explained {
 			s.fail("I24", "%s stays on node %d although a move is due and waits for nothing: %+v", svc.Name, svc.Owner, svc.PendingMove)
 		}

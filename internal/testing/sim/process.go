@@ -84,6 +84,7 @@ func (h *host) spawn() {
 	self.Intent, self.KeptUntil, self.Installation = h.disk.intent, h.kept, h.installation()
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
 	self.Disarmed, self.Holds, self.DiskMoves = h.disarmed, h.holds, h.DiskMoves()
+	self.ManagerStopped = h.managerStopped()
 	if h.dog {
 		self.Watchdog = timing.DeviceTimeout
 	}

@@ -62,7 +62,7 @@ func (s *Sim) rested() {
 	}
 	var fit cluster.NodeIDs
 	for _, n := range st.Members {
-		if n.Manager && !n.Drained && n.Problem == "" && s.host(n.ID).MutedUntil < s.now {
+		if n.Manager && !n.Emptied() && n.Problem == "" && s.host(n.ID).MutedUntil < s.now {
 			fit = fit.With(n.ID)
 		}
 	}

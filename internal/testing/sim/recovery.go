@@ -67,7 +67,7 @@ func (s *Sim) couldRun(m *rgmanager.Manager, st cluster.Status, c *conf.Service,
 		return false
 	}
 	return slices.ContainsFunc(st.Members, func(n cluster.Member) bool {
-		accepts := n.Manager && !n.Drained && n.Problem == ""
+		accepts := n.Manager && !n.Emptied() && n.Problem == ""
 		return accepts && s.eligible(m.Conf(), c, n.ID)
 	})
 }

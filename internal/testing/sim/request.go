@@ -171,6 +171,7 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 		s.checkRan(w, r)
 	case cluster.Unfreeze, cluster.Lock, cluster.Unlock, cluster.Undrain, cluster.MaintenanceOff:
 		s.checkSetting(p, w)
+	case managerSwitch: // checkManager and checkMoves judge its effect
 	case backupReport:
 		s.checkBackup(p)
 	default:

@@ -114,6 +114,9 @@ func (s *Sim) placed(p *process, name string, on cluster.NodeID, start bool) {
 	if start && calm && listed(name) && listed(svc.Depend) && s.ran[svc.Depend] < s.now-long {
 		s.fail("rule", "%s is started on node %d, and depends on %s, which is not", name, on, svc.Depend)
 	}
+	if !inPlace {
+		s.host(on).checkManager(name)
+	}
 	for _, member := range st.Members {
 		if member.ID == on && member.Drained && s.drained[on] < s.now-long && !inPlace {
 			s.fail("rule", "%s is put on node %d, which is drained", name, on)

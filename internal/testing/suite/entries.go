@@ -64,6 +64,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("container pacemaker", "bookworm", "-containers -watchdog -watchdog-timeout=5s -volumes=witness,web,spare,sbd "+documents+"writer.md "+documents+"pacemaker.md"),
 		stockEntry("container month", "bookworm", "-containers -watchdog -hosts=3 -volumes=witness,db,spare,backup "+documents+"writer.md "+
 			documents+"monthhosts.md "+documents+"monthbackup.md "+documents+"monthjoin.md"),
+		stockEntry("container site", "bookworm", "-containers -watchdog -hosts=3 -volumes=web,db,spare "+documents+"writer.md "+documents+"site.md"),
 		manualEntry("container production", "production.md"),
 		manualEntry("container tasks", "tasks.md"),
 		inRotation(stockEntry("vm tutorial trixie", "trixie", tutorial)),

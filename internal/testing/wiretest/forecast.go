@@ -10,7 +10,7 @@ import (
 
 // Forecast is wire.Forecaster for a fake cmand. A real resource manager decides, in a cluster whose nodes are all
 // members. Services that are not listed are disabled.
-func Forecast(active string, services []cluster.Service, next []byte, released string) ([]cluster.Impact, error) {
+func Forecast(active string, services []cluster.Service, next []byte) ([]cluster.Impact, error) {
 	m, err1 := rgmanager.New(active)
 	doc, err2 := conf.Parse("next", next)
 	if err := errors.Join(err1, err2); err != nil {
@@ -30,5 +30,5 @@ func Forecast(active string, services []cluster.Service, next []byte, released s
 		st.Services = append(st.Services, s)
 	}
 	m.LoadState(st)
-	return m.Impacts(string(doc.WithVersion(m.Conf().Version+1)), released)
+	return m.Impacts(string(doc.WithVersion(m.Conf().Version + 1)))
 }

@@ -177,6 +177,9 @@ func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, er
 	if answer.Problem != "" {
 		end.lines = strings.Split(answer.Problem, "\n")
 	}
+	if answer.Warnings != "" {
+		end.lines = append(end.lines, strings.Split(strings.TrimSpace(answer.Warnings), "\n")...)
+	}
 	if answer.Destroyed && !end.failed {
 		end.harmed, end.text = true, destroyedText
 	}

@@ -185,6 +185,9 @@ func (p picture) notices() (all []banner) {
 		if m.Drained && !p.rebootsByPlan(m.ID) {
 			add("/node", m.Name, " is drained. No services start on it.")
 		}
+		if m.ManagerStopped {
+			add("/node", m.Name, " has rgmanager stopped. No services start on it until you run service rgmanager start there.")
+		}
 	}
 	if plan := p.Status.Reboot; plan.Open() && plan.Incident == nil {
 		all = append(all, banner{Text: plan.Notice() + ".", general: true})

@@ -169,6 +169,8 @@ func (p picture) columns() []column {
 			c.Class, c.Label = "bad", "offline"
 		case m.Problem != "" || !m.Manager:
 			c.Class, c.Label = "bad", "unavailable"
+		case m.ManagerStopped:
+			c.Class, c.Label = "busy", "rgmanager stopped"
 		case m.Drained:
 			c.Class, c.Label = "busy", "drained"
 		}

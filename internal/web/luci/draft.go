@@ -183,7 +183,7 @@ func (q *request) reviewed() (d draft, r review, err error) {
 	if err != nil || r.text == nil {
 		return d, r, err
 	}
-	forecast, _ := q.session.cmand.Forecast(q.Context(), r.text, "") // the effects say if there is none
+	forecast, _ := q.session.cmand.Forecast(q.Context(), r.text) // the effects say if there is none
 	r.Effects = conf.Consequences(r.Changes, forecast)
 	faults := confcheck.Remote.Ask(q.Context(), q.session.cmand, "cluster.conf", r.text, false)
 	r.Errors = faults.Blocking()

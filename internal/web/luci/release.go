@@ -42,11 +42,11 @@ func (q *request) confirmRelease() error {
 		return err
 	}
 	next, _ := backup.WithoutVM(active.Text, strings.TrimPrefix(r.Name, "vm:")) // the release reports that error
-	forecast, _ := q.session.cmand.Forecast(q.Context(), next, r.Name)          // without one, nothing is promised
+	forecast, _ := q.session.cmand.Forecast(q.Context(), next)                  // without one, nothing is promised
 	return q.show("release", "Release "+r.Name, false, p, struct {
 		row
 		Others []conf.Consequence
-	}{r, conf.Consequences(nil, forecast)})
+	}{r, conf.OtherConsequences(r.Name, forecast)})
 }
 
 // release removes a VM from the cluster without stopping it, like ccs --releasevm.

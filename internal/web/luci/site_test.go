@@ -348,8 +348,8 @@ func (f *fake) WhatIf(context.Context, []string) (cluster.Forecast, error) {
 	return cluster.Forecast{Quorate: true, Fates: []cluster.Fate{{Service: name("vm:web"), State: cluster.Stopped, Problem: name("no disk")}}}, nil
 }
 
-func (f *fake) Forecast(ctx context.Context, text []byte, released string) ([]cluster.Impact, error) {
+func (f *fake) Forecast(ctx context.Context, text []byte) ([]cluster.Impact, error) {
 	active, _ := f.Config(ctx, 0)
 	st, _ := f.Status(ctx)
-	return wiretest.Forecast(string(active.Text), st.Services, text, released)
+	return wiretest.Forecast(string(active.Text), st.Services, text)
 }

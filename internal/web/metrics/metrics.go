@@ -261,12 +261,12 @@ func nodeName(p wire.Event, id cluster.NodeID) string {
 }
 
 func node(m cluster.Member, waits bool, emit emitFunc) {
-	for status, is := range map[string]bool{"online": m.Online, "standby": m.Drained, "standby_onfail": m.Problem != "", "maintenance": false,
+	for status, is := range map[string]bool{"online": m.Online, "standby": m.Emptied(), "standby_onfail": m.Problem != "", "maintenance": false,
 		"pending": m.Online && !m.Manager, "unclean": waits, "shutdown": false, "expected_up": m.Configured, "dc": m.Master} {
 		emit(nodes, truth(is), m.Name, "member", status)
 	}
 	standby := "off"
-	if m.Drained {
+	if m.Emptied() {
 		standby = "on"
 	}
 	emit(attributes, 1, m.Name, "standby", standby)
