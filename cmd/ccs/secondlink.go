@@ -24,6 +24,7 @@ type sharedNetwork struct {
 	addresses map[string]netip.Addr // by node
 	flaws     []string
 	switched  bool // some host has not found a direct cable
+	hidden    bool // a switch keeps some host from finding one
 	besideDLM bool // some host uses DLM
 }
 
@@ -43,7 +44,7 @@ func (p *preflight) sharedNetworks(ctx context.Context, names []string, within n
 				at, shared = len(shared), append(shared, sharedNetwork{prefix: prefix, addresses: map[string]netip.Addr{}})
 			}
 			if n := &shared[at]; !n.addresses[names[i]].IsValid() {
-				n.switched, n.besideDLM = n.switched || !own.Direct, n.besideDLM || a.UsesDLM
+				n.switched, n.hidden, n.besideDLM = n.switched || !own.Direct, n.hidden || own.Hidden, n.besideDLM || a.UsesDLM
 				if n.addresses[names[i]] = own.Address.Addr(); own.Flaw != "" {
 					n.flaws = append(n.flaws, "on "+names[i]+", "+own.Flaw)
 				}
@@ -154,6 +155,8 @@ func (p *preflight) planCable(ctx context.Context, cluster string, nodes []*setu
 	switch {
 	case len(fit) == 0:
 		return ""
+	case i < 0 && fit[0].hidden:
+		return "The hosts also share " + prefixes(fit) + ". They cannot tell whether that is a direct cable, because a switch forwards the frames that test for one.\n" + onRequest
 	case i < 0:
 		return "The hosts also share " + prefixes(fit) + "; " + onRequest
 	case fit[i].besideDLM:
@@ -170,7 +173,8 @@ func (p *preflight) planCable(ctx context.Context, cluster string, nodes []*setu
 	for _, n := range nodes {
 		n.Alt = trial.altNames[n.Name]
 	}
-	return fmt.Sprintf("The second cluster link is the direct cable %s.", fit[i].prefix)
+	return fmt.Sprintf("The second cluster link is the direct cable %s.\nIf that link passes a switch, remove it: ccs --rmalt %s; ccs --rmalt %s; ccs --sync --activate",
+		fit[i].prefix, nodes[0].Name, nodes[1].Name)
 }
 
 // joinSecondLink gives a new node its address in the network of the members' altnames, or in the named one.

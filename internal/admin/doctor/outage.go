@@ -49,7 +49,8 @@ func shortLease(ctx context.Context, h *host, out *notes) error {
 	case lease.Problem != "":
 		out.advise(manual, "the short lease is not active, so the failover of a host that has lost its power takes up to %.0f s: %s", cord, lease.Problem)
 	case lease.PowerOnly:
-		out.advise(manual, "the short lease is active, but a node has no hardware watchdog; if that host and its fence device lose power, the failover takes %.0f s", cord)
+		out.advise(manual, "the short lease is active, but a node has no hardware watchdog; if that host and its fence device lose power, the failover takes %.0f s, or %.0f s if it is a virtual machine",
+			h.Conf.ShortestWatchdogFailover().Seconds(), cord)
 	}
 	return nil
 }

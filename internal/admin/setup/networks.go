@@ -22,6 +22,7 @@ type Network struct {
 	Address netip.Prefix
 	Flaw    string `json:",omitempty"` // why it is chosen only on request
 	Direct  bool   `json:",omitempty"` // it is a direct cable to the other host
+	Hidden  bool   `json:",omitempty"` // a switch hides whether it is one
 }
 
 func otherNetworks(ctx context.Context, q Question) (a Answer) {
@@ -47,9 +48,9 @@ func (a *Answer) findCables(ctx context.Context, cluster string, name netip.Addr
 	for _, n := range a.Networks {
 		own = append(own, n.Address.Addr().AsSlice())
 	}
-	direct := cable.Find(ctx, cluster, own)
+	direct, hidden := cable.Find(ctx, cluster, own)
 	for i := range a.Networks {
-		a.Networks[i].Direct = slices.ContainsFunc(direct, own[i+1].Equal)
+		a.Networks[i].Direct, a.Networks[i].Hidden = slices.ContainsFunc(direct, own[i+1].Equal), hidden
 	}
 	host := storage.Local()
 	a.UsesDLM = host.LVMLocking() == storage.LockingDLM || len(host.ConfiguredMounts()) > 0

@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/qdiskd"
+	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/redfish"
 	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
@@ -30,7 +31,7 @@ const diskCheckTimeout = 5 * time.Second
 func (b *beginning) quorumDisk() *qdiskd.Supervisor {
 	power := inquirer{Fencer: &fence.Fencer{StateDir: b.stateDir, Local: b.me.ID, Redfish: redfish.LogIn}}
 	return &qdiskd.Supervisor{Dir: qdiskd.RunDir(b.runDir), Command: []string{"/proc/self/exe", "--run-dir", b.runDir, "qdiskd"},
-		StateDir: b.stateDir, Local: b.me.ID, Boot: b.boot, Release: version, Log: b.log,
+		StateDir: b.stateDir, Local: b.me.ID, Boot: b.boot, Release: version, Virtual: readiness.IsVirtual(""), Log: b.log,
 		PoweredOff: func(ctx context.Context, c *conf.Config, id cluster.NodeID) bool {
 			return daemon.PoweredOff(ctx, power, c, id)
 		}}

@@ -133,7 +133,10 @@ func (d *Daemon) takeKills(ctx context.Context) {
 	defer d.takingKills.Unlock()
 	for _, k := range d.o.WatchdogKills() {
 		d.query(ctx, func() { d.core.Killed("vm:" + k.VM) })
-		const because = ", because this node had no quorum, or cmand or corosync did not respond"
+		because := ", because this node had no quorum, or cmand or corosync did not respond"
+		if k.Lapsed {
+			because = ", because the short lease lapsed: this node reached neither the other node nor the witness"
+		}
 		d.hardStops.destroyed(k.VM, hardstop.Cause{At: k.At.UnixMilli(), Reason: "the watchdog process killed the VM" + because})
 		d.addPowerOffHistory(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) + because})
 	}

@@ -70,6 +70,12 @@ func TestKillByTheWatchdogIsInTheHistory(t *testing.T) {
 		if c.Pass(10 * time.Second); !recorded() {
 			t.Error("the history lacks the kill")
 		}
+		kills <- []watchdog.Kill{{VM: "a", At: time.Now(), Lapsed: true}}
+		c.Pass(10 * time.Second)
+		entries, _ := c.Node(1).History(t.Context(), "vm:a")
+		if !slices.ContainsFunc(entries, func(e cluster.Entry) bool { return strings.Contains(e.Reason, "the short lease lapsed") }) {
+			t.Errorf("the history does not name the lapse: %v", entries)
+		}
 	})
 }
 

@@ -32,7 +32,8 @@ var wires = []string{"", "bond", "team", "veth"}
 
 // Watcher watches for the cable. Its zero value is ready for use.
 type Watcher struct {
-	proofs atomic.Pointer[[]proof]
+	proofs   atomic.Pointer[[]proof]
+	switched atomic.Bool // a switch has forwarded a greeting
 }
 
 type proof struct {
@@ -54,7 +55,8 @@ func (w *Watcher) addresses() (all []net.IP) {
 }
 
 // Find returns those of the addresses `own` that are on a direct cable. The peer must call it at the same time.
-func Find(ctx context.Context, cluster string, own []net.IP) (direct []net.IP) {
+// `hidden` is set if a switch forwards the greeting, so that no cable can be told from it.
+func Find(ctx context.Context, cluster string, own []net.IP) (direct []net.IP, hidden bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
 	var w Watcher
@@ -63,7 +65,7 @@ func Find(ctx context.Context, cluster string, own []net.IP) (direct []net.IP) {
 		direct = w.addresses()
 	}
 	_ = wait.Sleep(ctx, greetingTime) // the peer may need further greetings
-	return direct
+	return direct, len(direct) == 0 && w.switched.Load()
 }
 
 // Run watches the cards below the addresses `own` until ctx ends. It greets only while `receives` is true, so that the
@@ -87,6 +89,7 @@ func (w *Watcher) Run(ctx context.Context, cluster string, own func() []net.IP, 
 			v.hear(card, text, arrived)
 		}
 		w.proofs.Store(new(v.proofs()))
+		w.switched.Store(!v.switched.IsZero())
 		if receives() {
 			for _, p := range v.ports {
 				s.send(p.card, v.prefix+p.hardware)

@@ -114,10 +114,15 @@ func (e *Election) Ended() Set {
 		return 0
 	}
 	return (e.others() &^ e.ring.Members) & e.where(func(p *peer) bool {
-		// The settings of this node count too, because the other node may have been unable to write newer ones.
-		reset := timing.ResetTime(max(p.Guard.DeviceTimeout, e.set.DeviceTimeout))
-		unclaimed := e.lastRead-p.claimed >= timing.Ended(max(p.Lease, e.set.Lease), reset)
-		outside := e.lastRead-e.ringSince >= timing.Ended(max(p.Guard.RingLease, e.set.RingLease), reset)
-		return !p.corrupt && p.Guard != Guard{} && unclaimed && outside
+		return !p.corrupt && p.Guard != Guard{} && e.lastRead >= e.guardedEnd(p)
 	})
+}
+
+// guardedEnd returns when the watchdog of a node outside the ring has acted, unless that node claims again.
+func (e *Election) guardedEnd(p *peer) time.Duration {
+	// The settings of this node count too, because the other node may have been unable to write newer ones.
+	reset := timing.ResetTime(max(p.Guard.DeviceTimeout, e.set.DeviceTimeout))
+	unclaimed := p.claimed + timing.Ended(max(p.Lease, e.set.Lease), reset)
+	outside := e.ringSince + timing.Ended(max(p.Guard.RingLease, e.set.RingLease), reset)
+	return max(unclaimed, outside)
 }

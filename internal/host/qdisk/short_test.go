@@ -80,12 +80,13 @@ func (w *cabledPair) part() {
 }
 
 func TestShortLeaseEndsALostNode(t *testing.T) {
-	for _, hardware := range []bool{true, false} {
+	for _, device := range []string{"hardware", "softdog", "virtual"} {
+		hardware := device == "hardware"
 		w := newCabledPair(t)
-		w.node(2).Hardware = hardware
+		w.node(2).Hardware, w.node(2).set.Virtual = device != "softdog", device == "virtual"
 		w.pass(2 * time.Second)
 		if got := w.status(1).PowerOnly; got == hardware {
-			t.Errorf("hardware %v: PowerOnly is %v", hardware, got)
+			t.Errorf("%s: PowerOnly is %v", device, got)
 		}
 		lost := w.now
 		w.node(2).hung = true
@@ -98,7 +99,10 @@ func TestShortLeaseEndsALostNode(t *testing.T) {
 		}
 		w.pass(lost + timing.ShortEnded(guard.DeviceTimeout) + 2*time.Second - w.now)
 		if ended := w.node(1).ShortEnded() != 0; ended != hardware {
-			t.Errorf("hardware %v: ended: %v", hardware, ended)
+			t.Errorf("%s: ended: %v", device, ended)
+		}
+		if w.pass(time.Minute); w.node(1).ShortEnded() != 0 == (device == "virtual") {
+			t.Errorf("%s: a minute later, ended: %v", device, w.node(1).ShortEnded())
 		}
 	}
 }
@@ -168,6 +172,16 @@ func TestShortLeaseNeedsThisBoot(t *testing.T) {
 	}
 }
 
+// Release 0.12 would wait only 12.5 s.
+func TestNoShortLeaseBesideAnEarlierRelease(t *testing.T) {
+	w := newCabledPair(t)
+	w.node(2).hung, w.disk.Blocks[2].Format = true, termsFormat
+	w.disk.Blocks[2].Beat++
+	if w.pass(1600 * time.Millisecond); w.disk.Blocks[1].Offer != (Offer{}) || !strings.Contains(w.status(1).Problem, "earlier release") {
+		t.Errorf("node 1 offers %+v, and reports %+v", w.disk.Blocks[1].Offer, w.status(1))
+	}
+}
+
 // Node 1 restarts its cmand, and node 2 has seen the old one leave.
 func TestLeavingPeerWithdrawsTheShortLease(t *testing.T) {
 	w := newCabledPair(t)
@@ -191,7 +205,7 @@ func TestShortLeaseSaysWhyItIsNotInForce(t *testing.T) {
 		"does not write":             func(w *cabledPair, _ *node) { w.node(2).hung = true },
 		"token timeout exceeds":      func(_ *cabledPair, n *node) { n.set.SyncTimeout = timing.ShortOutage + time.Second },
 		"maintenance mode":           func(_ *cabledPair, n *node) { n.SetGuard(Guard{}) },
-		"neither a hardware":         func(_ *cabledPair, n *node) { n.Hardware, n.set.PowerFenced = false, false },
+		"a virtual machine without":  func(_ *cabledPair, n *node) { n.set.Virtual, n.set.PowerFenced = true, false },
 		"does not confirm the token": func(_ *cabledPair, n *node) { n.oldWatchdog = true },
 		"does not offer":             func(w *cabledPair, _ *node) { w.node(2).cable.Direct = false },
 	} {

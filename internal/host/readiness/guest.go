@@ -25,6 +25,12 @@ type Guest struct {
 	Services []string // sorted
 }
 
+// IsVirtual reports whether the CPU of a host says that it runs under a hypervisor. Only x86 has that flag.
+func IsVirtual(root string) bool {
+	text, _ := os.ReadFile(root + "/proc/cpuinfo")
+	return slices.Contains(strings.Fields(string(text)), "hypervisor")
+}
+
 // HostCPU returns the CPU model of a host, or "" if it is unknown. It leaves out the flags, because a new kernel
 // changes them.
 func HostCPU(root string) string {

@@ -8,23 +8,27 @@ import (
 )
 
 // The process kills VMs when cmand may be dead. It therefore leaves one file for each killed VM beside its socket,
-// which is in memory. The file's name is the VM's, and its text is killFormat.
+// which is in memory. The file's name is the VM's, and its text is killFormat, followed by any reason.
 
-const killFormat = "1\n"
+const (
+	killFormat = "1\n"
+	lapsedKill = killFormat + "lapsed\n"
+)
 
 // Kill is a VM that the watchdog process has killed.
 type Kill struct {
-	VM string
-	At time.Time
+	VM     string
+	At     time.Time
+	Lapsed bool // the short lease had run out
 }
 
 func killsDir(socket string) string { return filepath.Join(filepath.Dir(socket), "killed") }
 
-func noteKill(socket, vm string) error {
+func noteKill(socket, vm, text string) error {
 	if err := os.MkdirAll(killsDir(socket), 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(killsDir(socket), url.PathEscape(vm)), []byte(killFormat), 0o600)
+	return os.WriteFile(filepath.Join(killsDir(socket), url.PathEscape(vm)), []byte(text), 0o600)
 }
 
 // noteTime is how long a kill waits for its file.
@@ -32,10 +36,13 @@ const noteTime = 10 * time.Millisecond
 
 // announceKill writes a VM's file before the kill, so that cmand does not take the loss for a crash.
 func (p *process) announceKill(vm string) {
-	noted := make(chan struct{})
+	noted, text := make(chan struct{}), killFormat
+	if p.leases.page != nil && p.leases.Short().Lapsed(Uptime()) {
+		text = lapsedKill
+	}
 	go func() {
 		defer close(noted)
-		if err := noteKill(p.o.Socket, vm); err != nil {
+		if err := noteKill(p.o.Socket, vm, text); err != nil {
 			p.queueLog(p.o.Warn, "cannot note the kill for the history", "vm", vm, "err", err)
 		}
 	}()
@@ -51,8 +58,10 @@ func TakeKills(socket string) (kills []Kill) {
 	for _, f := range files {
 		vm, badName := url.PathUnescape(f.Name())
 		info, err := f.Info()
-		if err == nil && badName == nil && os.Remove(filepath.Join(killsDir(socket), f.Name())) == nil {
-			kills = append(kills, Kill{vm, info.ModTime()})
+		file := filepath.Join(killsDir(socket), f.Name())
+		text, _ := os.ReadFile(file) // the kill counts even without its reason
+		if err == nil && badName == nil && os.Remove(file) == nil {
+			kills = append(kills, Kill{vm, info.ModTime(), string(text) == lapsedKill})
 		}
 	}
 	return kills

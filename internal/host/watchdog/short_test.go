@@ -51,6 +51,7 @@ func TestShortLeaseEndsTheVMs(t *testing.T) {
 	}
 	leases.SetShort(lapsed)
 	await(t, "the VM is killed", func() bool { return len(killed) > 0 })
+	await(t, "the kill names the lapse", func() bool { kills := TakeKills(s.socket); return len(kills) == 1 && kills[0].Lapsed })
 	if ago := time.Since(leases.LapsedAt()); ago < 0 || ago > time.Minute {
 		t.Errorf("the lease was seen lapsed %v ago", ago)
 	}

@@ -6,7 +6,7 @@ import "time"
 type ShortLease struct {
 	InForce bool   `json:"in_force"`         // both nodes offer it
 	Problem string `json:"reason,omitempty"` // why it is not active
-	// PowerOnly is set if a node has no hardware watchdog, so that its lease only begins power fencing.
+	// PowerOnly is set if a node has no hardware watchdog, so that only power fencing follows its lease at once.
 	PowerOnly bool `json:"power_only,omitempty"`
 	// Lapsed is set while this node's own lease has run out.
 	Lapsed bool `json:"lapsed,omitempty"`
@@ -17,7 +17,7 @@ type ShortLease struct {
 // LostLease is the short lease of a lost node. The times are in Unix seconds.
 type LostLease struct {
 	LapsesAt int64 `json:"lapses_at"`         // the node kills its VMs, and its fencing begins
-	EndsAt   int64 `json:"ends_at,omitempty"` // its hardware watchdog has acted; 0 if it has none
+	EndsAt   int64 `json:"ends_at,omitempty"` // its watchdog has acted; 0 for a virtual host
 	Lapsed   bool  `json:"lapsed,omitempty"`  // the witness has confirmed LapsesAt
 }
 

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -73,7 +74,23 @@ func mountTree(dir, root, logs string) error {
 	if err := os.MkdirAll(filepath.Join(root, "run/lock"), 0o1777); err != nil {
 		return err
 	}
+	if err := hideHypervisor(dir, root); err != nil {
+		return err
+	}
 	return makeDevices(filepath.Join(root, "dev"))
+}
+
+// hideHypervisor makes the host a physical server, whatever the test machine is.
+func hideHypervisor(dir, root string) error {
+	cpus, err := os.ReadFile("/proc/cpuinfo")
+	if err != nil {
+		return err
+	}
+	physical := filepath.Join(dir, "cpuinfo")
+	if err := os.WriteFile(physical, bytes.ReplaceAll(cpus, []byte(" hypervisor"), nil), 0o444); err != nil {
+		return err
+	}
+	return mount{physical, filepath.Join(root, "proc/cpuinfo"), "", unix.MS_BIND, ""}.do()
 }
 
 func makeDevices(dev string) error {

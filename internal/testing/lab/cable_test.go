@@ -119,6 +119,14 @@ func TestCableOutlastsSilence(t *testing.T) {
 			time.Sleep(pastShortLease - 9*time.Second)
 		})
 	}
+	p.underLease(t, "both hosts restart their network in turn", func(t *testing.T) {
+		began := time.Now()
+		for i, up := range []bool{false, false, true, true} {
+			time.Sleep(time.Until(began.Add(time.Duration(i) * 4 * time.Second)))
+			p.setAllLinks(t, up, p.Hosts[i%2])
+		}
+		time.Sleep(pastShortLease - 12*time.Second)
+	})
 }
 
 // TestTwoLinksThroughOneSwitch reboots a switch that carries both links, each in its own VLAN.
@@ -177,8 +185,8 @@ func TestCableIsolatedHost(t *testing.T) {
 	}
 }
 
-// TestCableUpgrade upgrades a pair with a direct cable from the previous release, and rolls it back. Both releases
-// have the short lease, so it returns after each step.
+// TestCableUpgrade upgrades a pair with a direct cable from the previous release, and rolls it back. The short
+// lease pauses while the releases differ, because they wait for different times.
 func TestCableUpgrade(t *testing.T) {
 	prereq.Long(t)
 	older, newer := previousCmand(t), "../../../bin/cmand"
@@ -193,11 +201,10 @@ func TestCableUpgrade(t *testing.T) {
 		p.endUnit(t, h)
 		p.startUnit(t, h)
 		p.awaitLinks(t)
-		p.awaitShortLease(t, true)
 	}
-	p.underLease(t, "upgrade host1", func(t *testing.T) { change(t, p.host1, newer) })
-	p.underLease(t, "the switch of the mixed pair", func(t *testing.T) { p.rebootSwitch(t, pastShortLease, portSkew) })
-	p.underLease(t, "upgrade host2", func(t *testing.T) { change(t, p.host2, newer) })
+	p.underLease(t, "upgrade host1", func(t *testing.T) { change(t, p.host1, newer); p.awaitShortLease(t, false) })
+	p.harmless(t, "the switch of the mixed pair", func(t *testing.T) { p.rebootSwitch(t, pastShortLease, portSkew) })
+	p.harmless(t, "upgrade host2", func(t *testing.T) { change(t, p.host2, newer) })
 	p.underLease(t, "replace the watchdog processes", func(t *testing.T) {
 		for i, h := range p.Hosts {
 			awaitScript(t, h, "clusvcadm --drain "+h.ClusterName())
@@ -207,5 +214,6 @@ func TestCableUpgrade(t *testing.T) {
 		}
 	})
 	p.underLease(t, "roll host1 back", func(t *testing.T) { change(t, p.host1, older); time.Sleep(pastShortLease) })
-	p.underLease(t, "roll host2 back", func(t *testing.T) { change(t, p.host2, older); time.Sleep(pastShortLease) })
+	p.harmless(t, "roll host2 back", func(t *testing.T) { change(t, p.host2, older); time.Sleep(pastShortLease) })
+	wantOutput(t, p.host1, "clustat --json", "the watchdog process does not confirm the token")
 }

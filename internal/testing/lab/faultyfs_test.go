@@ -61,7 +61,8 @@ type faultyFS struct {
 	fuse.RawFileSystem
 	host, modeFile string
 	writes         *os.File
-	unflushable    sync.Map // the nodes that have had a cached write in storageFullAtFlush
+	connection     *connection // nil unless share.connect was called
+	unflushable    sync.Map    // the nodes that have had a cached write in storageFullAtFlush
 }
 
 func serveShare(name, host, point, serverName string) error {
@@ -80,7 +81,7 @@ func serveShare(name, host, point, serverName string) error {
 		DirectMountStrict: true, AllowOther: true, DisableXAttrs: true, DisableReadDirPlus: true, DisableSplice: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}}
 	_, err = os.Stat(filepath.Join(dir, "locks"))
 	options.EnableLocks = err == nil
-	server, err := fuse.NewServer(&faultyFS{RawFileSystem: fs.NewNodeFS(root, &options), host: host, modeFile: filepath.Join(dir, host), writes: writes}, point, &options.MountOptions)
+	server, err := fuse.NewServer(&faultyFS{RawFileSystem: fs.NewNodeFS(root, &options), host: host, modeFile: filepath.Join(dir, host), writes: writes, connection: connectionOf(dir)}, point, &options.MountOptions)
 	if err != nil {
 		return err
 	}
@@ -196,6 +197,9 @@ func (f *faultyFS) Fsync(c cancelled, in *fuse.FsyncIn) fuse.Status {
 
 // Write also logs each sector that arrives from a writer guest.
 func (f *faultyFS) Write(c cancelled, in *fuse.WriteIn, data []byte) (n uint32, status fuse.Status) {
+	if f.connection != nil && isQdiskd(in.Pid) && !f.connection.roundTrip(in.Pid) {
+		return 0, fuse.EINTR
+	}
 	switch mode, _ := os.ReadFile(f.modeFile); {
 	case storageMode(mode) == witnessSlow && isQdiskd(in.Pid):
 		time.Sleep(slowWrite)

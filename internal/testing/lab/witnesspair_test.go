@@ -48,6 +48,9 @@ func witnessPairIn(t *testing.T, l *Lab, guests ...string) *witnessPair {
 		h.AddWatchdog(timing.DeviceTimeout)
 	}
 	must(t, l.PowerOn(t.Context()))
+	if l.direct.used { // the short lease depends on when the witness returns
+		p.share.connect(t)
+	}
 	for _, h := range l.Hosts {
 		p.share.mount(t, h)
 	}
