@@ -25,6 +25,7 @@ const checkTime = 2 * time.Minute
 type question struct {
 	Service, ConfDir string
 	Attempt          attempt
+	Known            *identity // if set, the question is whether this user may stay logged in
 }
 
 // verdict is the checker's standard output.
@@ -32,6 +33,7 @@ type verdict struct {
 	Who     *identity
 	Error   string
 	Expired bool
+	Revoked bool
 }
 
 // checkApart has the checker decide an attempt that has arrived on c.
@@ -47,7 +49,12 @@ func (s *Server) checkApart(c *net.UnixConn, a attempt) (*identity, error) {
 	}()
 	defer func() { c.SetReadDeadline(time.Unix(1, 0)); <-hungUp }()
 
-	text, _ := json.Marshal(question{s.Service, s.ConfDir, a}) // strings cannot fail
+	return s.runChecker(ctx, a, nil)
+}
+
+// runChecker starts the checker, and returns its verdict.
+func (s *Server) runChecker(ctx context.Context, a attempt, known *identity) (*identity, error) {
+	text, _ := json.Marshal(question{s.Service, s.ConfDir, a, known}) // strings and numbers cannot fail
 	cmd, output := exec.Command(s.Checker[0], s.Checker[1:]...), proc.Head(1<<20)
 	cmd.Stdout, cmd.Stderr, cmd.Env = output, os.Stderr, append(os.Environ(), "GOMAXPROCS=1")
 	var v verdict
@@ -56,6 +63,8 @@ func (s *Server) checkApart(c *net.UnixConn, a attempt) (*identity, error) {
 		return nil, errors.Join(errors.New("PAM has crashed or timed out"), err)
 	case v.Expired:
 		return nil, ErrExpired
+	case v.Revoked:
+		return nil, revocation(v.Error)
 	case v.Who == nil:
 		return nil, errors.New(v.Error)
 	}
@@ -70,10 +79,14 @@ func Check() error {
 	if err := errors.Join(err, unix.Dup3(unix.Stderr, unix.Stdout, 0), json.NewDecoder(os.Stdin).Decode(&q)); err != nil {
 		return err
 	}
-	who, err := q.check()
+	check := q.check
+	if q.Known != nil {
+		check = q.recheck
+	}
+	who, err := check()
 	v := verdict{Who: who}
 	if err != nil {
-		v = verdict{Error: err.Error(), Expired: errors.Is(err, ErrExpired)}
+		v = verdict{Error: err.Error(), Expired: errors.Is(err, ErrExpired), Revoked: errors.As(err, new(revocation))}
 	}
 	return json.NewEncoder(os.NewFile(uintptr(answer), "answer")).Encode(v)
 }

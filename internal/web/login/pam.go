@@ -3,6 +3,7 @@ package login
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/user"
 	"strconv"
 	"strings"
@@ -27,27 +28,37 @@ func (a attempt) conversation() func(pam.Style, string) (string, error) {
 	}
 }
 
+// start begins a PAM transaction for the attempt.
+func (q question) start() (t *pam.Transaction, err error) {
+	a := q.Attempt
+	if q.ConfDir != "" {
+		t, err = pam.StartConfDir(q.Service, a.User, pam.ConversationFunc(a.conversation()), q.ConfDir)
+	} else {
+		t, err = pam.StartFunc(q.Service, a.User, a.conversation())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(t.SetItem(pam.Rhost, a.Address), t.SetItem(pam.Tty, "luci")); err != nil {
+		t.End()
+		return nil, err
+	}
+	return t, nil
+}
+
 // check uses PAM to verify the password, the code, and that the account may be used.
 func (q question) check() (*identity, error) {
 	a := q.Attempt
 	if a.User == "" || strings.ContainsRune(a.User+a.Password+a.Code, 0) { // C would truncate the string at a NUL
 		return nil, errors.New("empty or invalid user name")
 	}
-	respond := a.conversation()
-	var t *pam.Transaction
-	var err error
-	if q.ConfDir != "" {
-		t, err = pam.StartConfDir(q.Service, a.User, pam.ConversationFunc(respond), q.ConfDir)
-	} else {
-		t, err = pam.StartFunc(q.Service, a.User, respond)
-	}
+	t, err := q.start()
 	if err != nil {
 		return nil, err
 	}
 	defer t.End()
-	if err := errors.Join(t.SetItem(pam.Rhost, a.Address), t.SetItem(pam.Tty, "luci")); err != nil {
-		return nil, err
-	}
+	// The file is read first, so that a password that changes during the login ends it.
+	shadow, _ := os.ReadFile(shadowFile) // without the file, no account is local
 	if err := t.Authenticate(pam.DisallowNullAuthtok | pam.Silent); err != nil {
 		return nil, err
 	}
@@ -60,15 +71,21 @@ func (q question) check() (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	return identify(name)
+	who, err := identify(name)
+	if err != nil {
+		return nil, err
+	}
+	who.Password = passwordSum(shadow, who.Name)
+	return who, nil
 }
 
 // identity holds a user's name and kernel credentials.
 type identity struct {
-	Name   string
-	UID    int
-	GID    int
-	Groups []uint32 // primary and supplementary groups
+	Name     string
+	UID      int
+	GID      int
+	Groups   []uint32 // primary and supplementary groups
+	Password string   // the passwordSum at the login; empty unless the account is local
 }
 
 func identify(name string) (*identity, error) {
@@ -83,16 +100,22 @@ func identify(name string) (*identity, error) {
 	if who.GID, err = strconv.Atoi(u.Gid); err != nil {
 		return nil, err
 	}
-	ids, err := u.GroupIds()
+	who.Groups, err = groupsOf(who)
+	return who, err
+}
+
+// groupsOf looks up a user's groups. The user need not exist.
+func groupsOf(who *identity) (groups []uint32, err error) {
+	ids, err := (&user.User{Username: who.Name, Gid: strconv.Itoa(who.GID)}).GroupIds()
 	if err != nil {
-		return nil, fmt.Errorf("cannot look up the groups of %s: %v", name, err)
+		return nil, fmt.Errorf("cannot look up the groups of %s: %v", who.Name, err)
 	}
 	for _, id := range ids {
 		n, err := strconv.ParseUint(id, 10, 32)
 		if err != nil {
 			return nil, err
 		}
-		who.Groups = append(who.Groups, uint32(n))
+		groups = append(groups, uint32(n))
 	}
-	return who, nil
+	return groups, nil
 }

@@ -4,10 +4,11 @@
 // own, and cmand need not trust luci.
 //
 // Each connection to the login process's socket is one login. The login lasts until the connection is closed,
-// but no longer than [Lifetime].
+// but no longer than [Lifetime], and only while the account stays valid.
 package login
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -37,28 +38,34 @@ type attempt struct {
 	Address  string `json:"address"`        // the browser's address, for PAM's log
 }
 
-// answer is the reply to each message. Every message after the first requests a connection to cmand, and its
-// reply passes that connection's file descriptor (SCM_RIGHTS).
+// checkRequest is the message that has the account checked at once.
+const checkRequest = "check"
+
+// answer is the reply to each message. Every message after the first, except checkRequest, requests a connection to
+// cmand. Its reply passes that connection's file descriptor (SCM_RIGHTS).
 type answer struct {
 	User  string `json:"user,omitempty"` // the user name according to PAM
 	Error string `json:"error,omitempty"`
 	// Expired is set if every factor was right, but the password must be changed.
 	Expired bool `json:"expired,omitempty"`
+	// Revoked is set if the account is no longer valid.
+	Revoked bool `json:"revoked,omitempty"`
 }
 
 // Server answers luci's web server.
 type Server struct {
-	Service string // PAM service: the name of a file in /etc/pam.d
-	ConfDir string // directory to use instead of /etc/pam.d; set by tests
-	Cmand   string // path of cmand's socket
-	Client  uint32 // UID that may send requests, in addition to root
-	Log     *slog.Logger
-	Checker []string // the command that calls Check
+	Service  string // PAM service: the name of a file in /etc/pam.d
+	ConfDir  string // directory to use instead of /etc/pam.d; set by tests
+	Cmand    string // path of cmand's socket
+	Client   uint32 // UID that may send requests, in addition to root
+	Log      *slog.Logger
+	Checker  []string      // the command that calls Check
+	Interval time.Duration // to use instead of recheckInterval; set by tests
 }
 
 // Serve handles connections on l, a socket of type SOCK_SEQPACKET, until l is closed.
 func (s *Server) Serve(l *net.UnixListener) error {
-	checks := make(chan struct{}, maxChecks)
+	checks, rechecks := make(chan struct{}, maxChecks), make(chan struct{}, maxRechecks)
 	for {
 		c, err := l.AcceptUnix()
 		switch {
@@ -78,7 +85,7 @@ func (s *Server) Serve(l *net.UnixListener) error {
 				s.Log.Warn("rejected a login request from a process other than luci")
 				return
 			}
-			s.session(c, checks)
+			s.session(c, checks, rechecks)
 		}()
 	}
 }
@@ -96,7 +103,7 @@ func (s *Server) mayAsk(c *net.UnixConn) bool {
 }
 
 // session handles one login, from the password check until c is closed.
-func (s *Server) session(c *net.UnixConn, checks chan struct{}) {
+func (s *Server) session(c *net.UnixConn, checks, rechecks chan struct{}) {
 	c.SetDeadline(time.Now().Add(firstMessageTimeout))
 	buf := make([]byte, maxMessage)
 	n, err := c.Read(buf)
@@ -123,22 +130,38 @@ func (s *Server) session(c *net.UnixConn, checks chan struct{}) {
 	if send(c, answer{User: who.Name}, nil) != nil {
 		return
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	account := &standing{server: s, slots: rechecks, address: a.Address}
+	account.who.Store(who)
+	go account.follow(ctx)
 	for {
-		if n, err := c.Read(buf); err != nil || n == 0 {
+		n, err := c.Read(buf)
+		if err != nil || n == 0 {
 			s.Log.Info("logout", "user", who.Name, "address", a.Address)
 			return
 		}
-		fd, err := who.connect(s.Cmand)
-		if err != nil {
-			err = send(c, answer{Error: err.Error()}, nil)
-		} else {
-			err = send(c, answer{}, unix.UnixRights(fd))
-			unix.Close(fd)
-		}
-		if err != nil {
+		if s.reply(ctx, c, account, string(buf[:n])) != nil {
 			return
 		}
 	}
+}
+
+// reply answers a request of a user who is logged in.
+func (s *Server) reply(ctx context.Context, c *net.UnixConn, account *standing, request string) error {
+	if request == checkRequest {
+		account.refresh(ctx)
+	}
+	who := account.who.Load()
+	if who == nil || request == checkRequest {
+		return send(c, answer{Revoked: who == nil}, nil)
+	}
+	fd, err := who.connect(s.Cmand)
+	if err != nil {
+		return send(c, answer{Error: err.Error()}, nil)
+	}
+	defer unix.Close(fd)
+	return send(c, answer{}, unix.UnixRights(fd))
 }
 
 func send(c *net.UnixConn, a answer, rights []byte) error {

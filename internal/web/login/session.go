@@ -20,6 +20,9 @@ var ErrRefused = errors.New("incorrect user name or password")
 // ErrExpired means that every factor is right, but that the password must be changed.
 var ErrExpired = errors.New("the password has expired")
 
+// ErrRevoked means that the account has been closed, or its password changed, since the login.
+var ErrRevoked = errors.New("your account has changed; log in again")
+
 // Session is the login of one user. Close ends it.
 type Session struct {
 	User string
@@ -67,7 +70,20 @@ func Open(ctx context.Context, path, user, password, code, address string) (*Ses
 // Close logs the user out.
 func (s *Session) Close() error { return s.conn.Close() }
 
-// Dial connects to cmand as the user.
+// Check has the account and its groups checked again, and returns [ErrRevoked] if that ends the login. Later
+// connections have the present groups.
+func (s *Session) Check() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conn.SetDeadline(time.Now().Add(recheckTime + dialTime + time.Second))
+	a, _, err := s.ask([]byte(checkRequest))
+	if a.Revoked {
+		return ErrRevoked
+	}
+	return err
+}
+
+// Dial connects to cmand as the user. It returns [ErrRevoked] if a check has ended the login.
 func (s *Session) Dial(context.Context) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,6 +91,9 @@ func (s *Session) Dial(context.Context) (net.Conn, error) {
 	a, fd, err := s.ask([]byte("connect"))
 	if err != nil {
 		return nil, err
+	}
+	if a.Revoked {
+		return nil, ErrRevoked
 	}
 	if fd < 0 {
 		return nil, errors.New(a.Error)

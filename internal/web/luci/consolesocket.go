@@ -36,7 +36,7 @@ type consoleNotice struct {
 // consoleSocket serves the WebSocket of the console page. It waits until the VM has a display, and then carries one
 // VNC connection.
 func (s *site) consoleSocket(w http.ResponseWriter, r *http.Request) {
-	found := s.sessions.of(r, false)
+	found := s.sessions.recheck(s.sessions.of(r, false))
 	if found == nil {
 		http.Error(w, "not logged in", http.StatusForbidden)
 		return
@@ -68,6 +68,10 @@ func (s *site) consoleSocket(w http.ResponseWriter, r *http.Request) {
 		defer end()
 		s.awaitSessionEnd(ctx, r, found)
 	}()
+	go func() {
+		defer end()
+		found.awaitConsoleDenial(ctx, s.consoleTime)
+	}()
 	viewer{socket, s.feed, found.cmand, r.FormValue("service")}.serve(ctx)
 }
 
@@ -78,6 +82,16 @@ func (s *site) awaitSessionEnd(ctx context.Context, r *http.Request, one *sessio
 		case <-one.ended:
 		case <-ctx.Done():
 		case <-time.After(time.Second):
+		}
+	}
+}
+
+// awaitConsoleDenial returns when ctx has ended, or when the user may no longer open a console. Its requests also end
+// the session of a revoked account.
+func (s *session) awaitConsoleDenial(ctx context.Context, interval time.Duration) {
+	for wait.Sleep(ctx, interval) == nil {
+		if may, err := s.cmand.MayOpenConsole(ctx); err == nil && !may {
+			return
 		}
 	}
 }

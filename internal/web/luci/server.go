@@ -47,6 +47,8 @@ type site struct {
 	log      *slog.Logger
 	now      func() time.Time
 	bodyTime time.Duration // timeout for reading a request
+	// consoleTime is the interval at which an open console checks its user's permission.
+	consoleTime time.Duration
 
 	streams atomic.Int32
 	tasks   sync.WaitGroup
@@ -54,7 +56,7 @@ type site struct {
 }
 
 func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.Context, string, string, string, string) (string, account, error)) *site {
-	return &site{open: open, feed: f, log: log, now: time.Now, bodyTime: 30 * time.Second, ending: ctx,
+	return &site{open: open, feed: f, log: log, now: time.Now, bodyTime: 30 * time.Second, consoleTime: 10 * time.Second, ending: ctx,
 		sessions: sessions{all: map[string]*session{}, now: time.Now},
 		delays:   delays{failed: map[string]*failures{}, now: time.Now}}
 }
@@ -159,6 +161,9 @@ func (s *site) page(show func(*request) error) http.HandlerFunc {
 		found := s.sessions.of(r, !automatic)
 		if automatic {
 			found = s.sessions.watching(r, r.URL.Path)
+		}
+		if r.Method == http.MethodPost {
+			found = s.sessions.recheck(found)
 		}
 		if found == nil {
 			s.requireLogin(w, r)

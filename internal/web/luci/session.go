@@ -3,11 +3,13 @@ package luci
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"fangnetz/internal/api/wire"
@@ -27,6 +29,7 @@ const cookieName = "__Host-luci"
 // account is a logged-in user's connection to luci-login, the privileged PAM helper.
 type account interface {
 	Dial(ctx context.Context) (net.Conn, error) // connects to cmand as the user
+	Check() error                               // checks the account and its groups again
 	Close() error
 }
 
@@ -39,6 +42,7 @@ type session struct {
 	cmand   *wire.Client // connects as the user
 	began   time.Time
 	ended   chan struct{} // closed by session.end
+	revoked atomic.Bool   // the session shows nothing more, but a new login inherits its edits
 
 	mu         sync.Mutex
 	used       time.Time
@@ -117,8 +121,39 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 	}
 	id := rand.Text() // the ID has 130 random bits
 	now := s.now()
-	s.all[id] = &session{user: user, address: address, token: rand.Text(), account: a, cmand: wire.Over(a.Dial).For(address), began: now, used: now, ended: make(chan struct{})}
+	one := &session{user: user, address: address, token: rand.Text(), account: a, began: now, used: now, ended: make(chan struct{})}
+	one.cmand = wire.Over(func(ctx context.Context) (net.Conn, error) {
+		c, err := a.Dial(ctx)
+		s.endIfRevoked(one, err)
+		return c, err
+	}).For(address)
+	s.all[id] = one
 	return id, true
+}
+
+// endIfRevoked ends a session if its account has returned login.ErrRevoked.
+func (s *sessions) endIfRevoked(one *session, err error) {
+	if errors.Is(err, login.ErrRevoked) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		one.revoked.Store(true)
+		one.end()
+	}
+}
+
+// recheck has the account of a session checked before it acts. It returns the session, or nil if that has ended.
+func (s *sessions) recheck(one *session) *session {
+	if one == nil || one.idle() {
+		return nil
+	}
+	s.endIfRevoked(one, one.account.Check()) // after any other error, the connection to cmand fails too
+	if one.idle() {
+		return nil
+	}
+	one.mu.Lock()
+	defer one.mu.Unlock()
+	one.asked = time.Time{} // the groups may have changed
+	return one
 }
 
 // of returns the session of a request, or nil if it has none that may act. `manual` is true if the user caused the
@@ -138,10 +173,14 @@ func (s *sessions) of(r *http.Request, manual bool) *session {
 
 // watching returns the session that may update a page automatically, or nil. An idle one may update only Status.
 func (s *sessions) watching(r *http.Request, page string) *session {
-	if path, _, _ := strings.Cut(page, "?"); path == "/" {
-		return s.byID(sessionID(r))
+	if path, _, _ := strings.Cut(page, "?"); path != "/" {
+		return s.of(r, false)
 	}
-	return s.of(r, false)
+	found := s.byID(sessionID(r))
+	if found == nil || found.revoked.Load() {
+		return nil
+	}
+	return found
 }
 
 // sessionID returns the ID in a request's cookie, or "".
