@@ -3,13 +3,16 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/fence"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/wiring"
 	"fangnetz/internal/sys/proc"
@@ -77,8 +80,27 @@ func (p *preflight) checkOwners(hosts map[string]cluster.Identity) {
 	}
 }
 
-// statusScript runs a fence agent, whose parameters come on standard input, and prints its exit status last.
-func statusScript(agent string) string { return adminPath + agent + " 2>&1; printf '\\n%s' $?" }
+// agentOption makes ccs run a fence agent as cmand does, which keeps the password out of the process list.
+const agentOption = "--run-fence-agent"
+
+// statusScript runs a fence agent, whose parameters come on standard input, and prints its exit status last. The ccs of
+// release 0.12 lacks agentOption.
+func statusScript(agent string) string {
+	return adminPath + `run="ccs ` + agentOption + `"; $run true </dev/null >/dev/null 2>&1 || run=; $run ` + agent + " 2>&1; printf '\\n%s' $?"
+}
+
+// runAgent serves agentOption, and returns the agent's exit status.
+func (c *command) runAgent(ctx context.Context, agent string) int {
+	input, err := io.ReadAll(c.stdin)
+	if err == nil {
+		err = c.fence.RunAgent(ctx, agent, string(input), c.stdout)
+	}
+	if failed, ok := errors.AsType[*fence.AgentError](err); ok && failed.Status > 0 {
+		fmt.Fprintln(c.stderr, failed.Stderr)
+		return failed.Status
+	}
+	return c.exit(err)
+}
 
 // bmcAnswer is the cipher suite and the privilege that a BMC accepts, and its identity, or else a problem.
 type bmcAnswer struct {

@@ -86,6 +86,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 	if len(args) == 1 && args[0] == examineOption {
 		return c.exit(examineThisHost(ctx, c.stdin, c.stdout))
 	}
+	if len(args) == 2 && args[0] == agentOption {
+		return c.runAgent(ctx, args[1])
+	}
 	err := c.read(args)
 	if err == nil {
 		err = c.q.checkNewer()

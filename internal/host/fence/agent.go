@@ -65,6 +65,11 @@ func (f *Fencer) run(ctx context.Context, l line, cfg *conf.Config, out io.Write
 	cancel()
 	ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
+	if l.meta.parameter("ipmitool_path") != nil { // the agents of RHCS lack it
+		var release func()
+		l, release = f.withoutIPMIPassword(ctx, l)
+		defer release()
+	}
 	return f.execute(ctx, path, nil, l.input(), l.hide, out)
 }
 
