@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,12 +24,15 @@ func (c *command) enrolls() bool {
 
 // enroll installs this user's key on a host. OpenSSH makes that first login: it shows the fingerprint, tries the
 // agent, and reads the password from the terminal, so ccs never has it.
-func (c *command) enroll(ctx context.Context, name string) error {
+func (c *command) enroll(ctx context.Context, name string, nodes []string) error {
 	ctx, cancel := context.WithTimeout(ctx, promptTime)
 	defer cancel()
 	key, err := (&ssh.Dialer{}).PublicKey(ctx, ssh.Destination{Host: name})
 	if err != nil {
 		return err
+	}
+	if i := slices.IndexFunc(nodes, func(node string) bool { return isHere(ctx, node) }); i >= 0 {
+		key = namedKey(key, nodes[i])
 	}
 	c.hint("Logging in to %s once, to install an SSH key.", name)
 	c.hint("Debian and RHEL 9 refuse root's password by default. In that case, press Ctrl+C, and connect to this host with ssh -A.")
@@ -40,6 +44,9 @@ func (c *command) enroll(ctx context.Context, name string) error {
 	}
 	return nil
 }
+
+// namedKey puts a node's name into the comment of its public key, so that revokeLogin finds the key of a dead host.
+func namedKey(key, node string) string { return key[:strings.LastIndex(key, "@")+1] + node }
 
 // restorableWithKeys is restorable for hosts that may have been installed afresh.
 func (c *command) restorableWithKeys(ctx context.Context, nodes []string, text string) ([]*shellHost, error) {
@@ -69,7 +76,7 @@ func (c *command) exchangeKeys(ctx context.Context, p *preflight) {
 		admitted, hostKeys := "", map[string]string{}
 		for j, other := range p.names {
 			if key := offers[j].Keys.Login[name]; key != "" {
-				admitted += key[:strings.LastIndex(key, "@")+1] + other + "\n" // --retirenode finds it by the node's name
+				admitted += namedKey(key, other) + "\n"
 			}
 			if offers[i].Keys.Login[other] != "" {
 				hostKeys[other] = offers[j].Keys.Host

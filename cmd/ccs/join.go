@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/conf"
 )
 
@@ -42,7 +43,8 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	}
 	if m, err := l.state.FindNode(n.Name); err == nil {
 		if n.Name = m.Name; m.Online {
-			c.println("No change: %s is already a member.", m.Name)
+			revoked := !c.q.has("dry-run") && c.revokeLogin(ctx, namesOf(l.config), m.Name) // a node may have been down before
+			c.printIf(!revoked, "No change: "+m.Name+" is already a member.")
 			return nil
 		}
 	}
@@ -78,8 +80,20 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	if err != nil || c.q.has("dry-run") {
 		return err
 	}
+	return c.admit(ctx, l, p, old, n, changed)
+}
+
+// admit installs and starts a node that is in the active configuration. `changed` is true if this command has replaced `old`.
+func (c *command) admit(ctx context.Context, l *live, p *preflight, old *conf.Config, n *setup.Node, changed bool) error {
+	replacing := isReplacement(ctx, p.hosts[n.Name], old, n.Name)
+	known, _ := l.readKeys(ctx, old.KeyFile) // checkNewNode has reported an error
+	if replacing {
+		c.revokeLogin(ctx, namesOf(l.config), n.Name)
+		// The key cannot change before the node has joined. With this request, it changes even if the command fails.
+		_, _ = l.client.Genkey(ctx, wire.Genkey{Revoke: true}) // revokeKey reports an error
+	}
 	source := l.state.NodeName(l.state.Local, "")
-	err = p.hosts[n.Name].install(ctx, string(l.text))
+	err := p.hosts[n.Name].install(ctx, string(l.text))
 	if err == nil {
 		err = c.shareKey(ctx, []string{source, n.Name}, string(l.text))
 	}
@@ -96,6 +110,9 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 		return fmt.Errorf("%w\n%s is in cluster.conf, and its vote is missing; repeat this command, or run ccs --retirenode %[2]s", err, n.Name)
 	}
 	c.println("%s has joined the cluster.", n.Name)
+	if replacing {
+		c.finishKeyChange(ctx, l, known)
+	}
 	lists := func(d conf.FailoverDomain) bool {
 		return slices.ContainsFunc(d.Members, func(m conf.DomainMember) bool { return m.Node == n.Name })
 	}

@@ -30,6 +30,7 @@ const threeNodes = `<cluster name="a" config_version="1">
 func directoryNodes(t *testing.T, files map[string]string) func(line string) (int, string) {
 	t.Chdir(t.TempDir())
 	t.Setenv("CMAND_SOCKET", "none")
+	t.Setenv("HOME", t.TempDir()) // the commands edit authorized_keys
 	write := func(name, text string) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o600)); err != nil {
 			t.Fatal(err)

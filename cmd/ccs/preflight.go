@@ -119,7 +119,8 @@ func (c *command) beginPreflight(ctx context.Context, names []string) *preflight
 			f.err = errors.New(setup.MissingKeys)
 		} else if ssh.LacksKeys(f.err) {
 			p.enrolled = true
-			if f.err = c.enroll(ctx, name); f.err == nil {
+			f.err = c.enroll(ctx, name, p.names)
+			if f.err == nil {
 				f.host, f.err = c.host(ctx, name)
 			}
 		}

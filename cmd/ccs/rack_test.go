@@ -50,11 +50,12 @@ type rack struct {
 	services   []cluster.Service
 	share      string // a directory that all hosts mount; empty if there is none
 
-	mu      sync.Mutex
-	running map[string]bool
-	history []string // the active configuration comes last
-	bases   []string // that the updates have named
-	steps   []string
+	mu          sync.Mutex
+	running     map[string]bool
+	history     []string // the active configuration comes last
+	bases       []string // that the updates have named
+	steps       []string
+	revocations int // of the corosync key
 }
 
 func newRack(t *testing.T, files map[string]string) *rack {
@@ -181,7 +182,7 @@ func (r *rack) host(name string, lastRead *string) (host, error) {
 			failed := r.step("write "+name, run)
 			return out, errors.Join(failed, err)
 		}
-		return local(ctx, script, stdin)
+		return local(ctx, "HOME=$PWD/"+name+"; "+script, stdin)
 	}
 	return h, nil
 }

@@ -37,14 +37,14 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 		if err = c.removeNode(interruptible, l, *l.config.NodeByName(name)); err == nil {
 			c.eraseOrWarn(ctx, l, name)
 			c.witnessOrWarn(ctx, l.config, name)
-			c.revokeLogin(ctx, l.config, name)
+			c.revokeAccess(ctx, l, name)
 		}
 	} else if err == nil {
 		if known {
-			c.revokeLogin(ctx, l.config, name)
+			c.revokeAccess(ctx, l, name)
 		}
 		if err = c.eraseNode(ctx, l, name); known && errors.Is(err, fs.ErrNotExist) {
-			c.println("No change: %s has already been removed, and has no cluster.conf.", name)
+			c.println("%s has already been removed, and has no cluster.conf.", name)
 			return nil
 		} else if err != nil {
 			err = fmt.Errorf("it is not in cluster.conf, and nothing was erased: %w", err)
@@ -53,7 +53,7 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("cannot remove node %s: %w", name, err)
 	}
-	c.println("Now revoke the storage access and any other SSH key of %s, and run ccs_tool genkey.", name)
+	c.println("Now revoke the storage access and any other SSH key of %s.", name)
 	return nil
 }
 
@@ -322,7 +322,7 @@ func (c *command) dropWitness(ctx context.Context, l *live) error {
 // last, because a repeated command needs that file to identify the node.
 const eraseScript = `set -e; [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -name lost+found -prune -o -type f -exec rm -f {} +
 [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -type d -empty ! -name lost+found -delete
-rm -f "$k" "$k` + conf.PendingKeySuffix + `" "$r"/authkey* "$r/corosync.conf"
+rm -f "$k" "$k` + conf.PendingKeySuffix + `" "$k` + conf.RevokedKeySuffix + `" "$r"/authkey* "$r/corosync.conf"
 for copy in "$f"?*; do [ "$copy" = "$f.example" ] || rm -f "$copy"; done; rm -f "$f"`
 
 // eraseNode deletes the cluster's files from a former node. It refuses any other host.

@@ -65,7 +65,7 @@ func TestRetireNodeFinishesOrLeavesNothingBehind(t *testing.T) {
 		"finished earlier": {func(e *eventfulCluster) {
 			e.earlier, e.text = e.text, strings.Replace(e.text, `"n3"`, `"n9"`, 1)
 			os.Remove("n3/cluster.conf")
-		}, "n3", "", "No change: n3 has already been removed"},
+		}, "n3", "", "n3 has already been removed"},
 		"cluster of the same name": {func(e *eventfulCluster) {
 			e.text = strings.NewReplacer(`"n1"`, `"n7"`, `"n2"`, `"n8"`, `"n3"`, `"n9"`).Replace(e.text)
 		}, "n3", "", "does not show it as a former node"},
@@ -92,15 +92,15 @@ func TestRetireNodeRevokesItsLogin(t *testing.T) {
 		byHost = "ssh-ed25519 AAAA/3+a fangnetz@host-n3\n"
 		byNode = "from=\"192.0.2.3\" ssh-ed25519 AAAA3b fangnetz@N3.example.com\n"
 		// n2 is a clone of n3, and has the same key.
-		others = "ssh-ed25519 AAAA2 fangnetz@n3\nssh-ed25519 AAAA30 fangnetz@n30\nssh-ed25519 AAAA3c root@n3\nssh-ed25519 AAAA9 fangnetz@desk\n"
+		others = "ssh-ed25519 AAAA2 fangnetz@n3\nssh-ed25519 AAAA30 fangnetz@n30\nssh-ed25519 AAAA3c root@n3\nssh-ed25519 AAAA9 fangnetz@desk\nssh-ed25519 AAAA8 fangnetz@n9\n"
 		all    = byHost + others + byNode
 	)
 	for name, tc := range map[string]struct {
 		prepare               func(e *eventfulCluster)
 		node, n1, n2, message string
 	}{
-		"member": {func(*eventfulCluster) {}, "n3", others, others, "Removed the SSH key of n3 on n2."},
-		"dead":   {func(e *eventfulCluster) { e.members[2].Online = false; os.Remove("n3/up") }, "n3", byHost + others, byHost + others, "Removed the SSH key"},
+		"member": {func(*eventfulCluster) {}, "n3", others, others, "Removed the former SSH key of n3 on n2."},
+		"dead":   {func(e *eventfulCluster) { e.members[2].Online = false; os.Remove("n3/up") }, "n3", byHost + others, byHost + others, "Removed the former SSH key"},
 		"repeated": {func(e *eventfulCluster) {
 			e.earlier, e.text = e.text, strings.Replace(e.text, `<clusternode name="n3"`, `<clusternode name="n9"`, 1)
 			os.Remove("n3/cluster.conf")

@@ -29,6 +29,7 @@ type setupCluster struct {
 
 	mu    sync.Mutex // an interrupted request overlaps the next one
 	steps []string
+	key   keyChanges
 }
 
 func (s *setupCluster) step(name string) (ok bool) {

@@ -14,6 +14,8 @@ type KeyBackend interface {
 // Genkey is the request for a new corosync authentication key.
 type Genkey struct {
 	Force bool `json:"force,omitempty"` // proceed even if nodes are offline; copy the key file to them later
+	// Revoke says that a former host knows the present key. If the key cannot change now, cmand changes it later.
+	Revoke bool `json:"revoke,omitempty"`
 }
 
 // GenkeyAnswer is the response to a successful Genkey request.

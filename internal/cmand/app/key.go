@@ -177,6 +177,19 @@ func (k *ringKey) Sums() (kept, waits string, err error) {
 	return kept, waits, errors.Join(err, werr)
 }
 
+func (k *ringKey) Revoke() error {
+	kept, waits, err := k.Sums()
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteFile(k.File()+conf.RevokedKeySuffix, []byte(kept+"\n"+waits+"\n"), keyMode)
+}
+
+func (k *ringKey) Revoked(sum string) bool {
+	list, _ := os.ReadFile(k.File() + conf.RevokedKeySuffix) // usually there is none
+	return sum != "" && bytes.Contains(list, []byte(sum))
+}
+
 // sum returns the hash of a key file, or "" if the file does not exist.
 func sum(file string) (string, error) {
 	key, err := os.ReadFile(file)

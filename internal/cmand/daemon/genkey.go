@@ -41,6 +41,10 @@ type Keyring interface {
 	// Sums returns the hexadecimal SHA-256 of the key in the persistent key file and of the pending key. A
 	// sum is empty if that key does not exist. After an error neither is known.
 	Sums() (kept, waiting string, err error)
+	// Revoke durably records that the persistent key and the pending key must be replaced.
+	Revoke() error
+	// Revoked reports whether Revoke has recorded the key with this sum.
+	Revoked(sum string) bool
 }
 
 const (
@@ -134,6 +138,9 @@ var errOnItsWay = errors.New("another key change is in progress")
 // Genkey makes all members store a new corosync key, and activates it if that is safe.
 func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, error) {
 	r.awaitKeyChange(ctx)
+	if g.Revoke && r.keyring != nil {
+		return r.revokeKey(ctx)
+	}
 	return r.changeKey(ctx, g, false)
 }
 

@@ -31,8 +31,9 @@ type keyrings struct {
 // keys are one node's: what its ring uses, what it keeps, and what waits.
 type keys struct {
 	used, kept, waits string
-	staged, loaded    string // corosync's files
-	err               error  // why they cannot be read
+	staged, loaded    string   // corosync's files
+	revoked           []string // sums
+	err               error    // why they cannot be read
 }
 
 // keyring is one node's as the daemon sees it.

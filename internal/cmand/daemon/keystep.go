@@ -168,7 +168,7 @@ func (r *keyRotation) mindKeys(ctx context.Context) {
 	}) {
 		return
 	}
-	r.wg.Go(func() { r.replaceDerivedKey(ctx) })
+	r.wg.Go(func() { r.replaceExposedKey(ctx) })
 	var quorate time.Time // when quorum was first seen; zero without quorum
 	for wait.Sleep(ctx, keyPollInterval) == nil {
 		_, waiting, err := r.keyring.Sums()

@@ -13,6 +13,9 @@ import (
 // active after all nodes have been stopped.
 const PendingKeySuffix = "-new"
 
+// RevokedKeySuffix is appended to the name of the corosync key file to name the list of keys that cmand must replace.
+const RevokedKeySuffix = "-revoked"
+
 // Exposure returns a one-line warning if cluster traffic is not protected by a secret key. It returns "" if
 // the cluster has a single node, or if secauth is on and the key comes from a file. `found` is true if the host
 // has a key file from ccs_tool genkey; that file is used if the configuration names none. `waits` is true if a

@@ -107,9 +107,8 @@ const AuthorizeScript = `set -e; keys=$(cat); cd; umask 077; mkdir -p .ssh; f=.s
 	`{ [ -z "$(tail -c1 $f)" ] || echo; echo "$kind $key $comment"; } >&9; done; ` +
 	`PATH=$PATH:/usr/sbin; restorecon .ssh $f 2>/dev/null || true; sync -d $f .ssh`
 
-// RevokeScript returns a script that removes the keys of a host from the user's authorized_keys, and prints them. It
-// finds them by the comment of PublicKey, in any domain. It keeps those on its standard input.
-func RevokeScript(names []string) string {
+// commentOf returns a pattern for the comment that PublicKey gives the keys of a host, in any domain.
+func commentOf(names []string) string {
 	var short []string
 	for _, name := range names {
 		if _, err := netip.ParseAddr(name); err != nil {
@@ -117,7 +116,21 @@ func RevokeScript(names []string) string {
 		}
 		short = append(short, regexp.QuoteMeta(name))
 	}
-	return "comment=" + Quote(" fangnetz@("+strings.Join(short, "|")+`)(\.[^ ]*)?$`) + `
+	return " fangnetz@(" + strings.Join(short, "|") + `)(\.[^ ]*)?$`
+}
+
+// KeysOf returns the keys of a host in the text of authorized_keys.
+func KeysOf(names []string, authorized string) (keys []string) {
+	for _, m := range regexp.MustCompile(`(?im)(\S+)`+commentOf(names)).FindAllStringSubmatch(authorized, -1) {
+		keys = append(keys, m[1])
+	}
+	return keys
+}
+
+// RevokeScript returns a script that removes the keys of a host from the user's authorized_keys, and prints them. It
+// keeps those on its standard input.
+func RevokeScript(names []string) string {
+	return "comment=" + Quote(commentOf(names)) + `
 set -e; kept=$(cat); cd; f=.ssh/authorized_keys; [ -e $f ] || exit 0; exec 9<$f; flock -w 30 9
 for key in $(grep -iE "$comment" $f | awk '{ print $(NF - 1) }'); do
 	case $kept in *"$key"*) ;; *) sed -i --follow-symlinks "\\,$key fangnetz@,d" $f; echo "$key" ;; esac

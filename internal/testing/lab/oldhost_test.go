@@ -40,6 +40,9 @@ func TestOldSystemDisk(t *testing.T) {
 	awaitCheck(t, p.host1, "is unreachable")
 	shell(t, old, fmt.Sprintf("set -e; tar -C / -xf %s/old.tar; hostname %s; ip addr flush dev eth1; ip addr add %s/24 dev eth1",
 		SharedDir, host3.FQDN(), host3.Address(Cluster)))
+	key, err := p.host1.ReadFile(authkey) // the replacement has changed it, and an administrator may copy it
+	must(t, err)
+	must(t, old.WriteFile(authkey, key, 0o400))
 	for _, h := range all[:2] {
 		shell(t, h, "ip neigh flush all")
 	}
