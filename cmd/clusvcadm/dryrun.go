@@ -34,6 +34,9 @@ func (c *command) showDryRun(service string, st cluster.Status, text string, ans
 		for i, step := range t.Steps {
 			fmt.Fprintf(c.stdout, "%3d. %s\n", i+1, step)
 		}
+		for i, move := range t.Later {
+			fmt.Fprintf(c.stdout, "%3d. %s\n", len(t.Steps)+i+1, move)
+		}
 		candidates(c, st, *t)
 		for _, warning := range t.Warnings {
 			fmt.Fprintln(c.stdout, "Warning:", warning)

@@ -34,9 +34,13 @@ func (m *Manager) TryInTurn(predictFailure func(Action) string) func(Request) (c
 		if err != nil {
 			return cluster.Failure, 0, cluster.DryRun{Steps: []string{err.Error()}}
 		}
-		t.request, t.reply, t.DryRun = r, nil, cluster.DryRun{Steps: []string{}, Candidates: t.m.candidatesFor(r)}
+		t.request, t.reply, t.DryRun = r, nil, cluster.DryRun{Steps: []string{}}
+		if slices.Contains(placingVerbs, r.Verb) {
+			t.Candidates = t.m.candidatesFor(r)
+		}
 		if first {
 			t.underWay()
+			t.pending = t.m.laterMoves()
 			first = false
 		}
 		if s := t.m.Services[r.Service]; s != nil && r.Verb == cluster.Migrate && r.Target == 0 {
@@ -51,9 +55,19 @@ func (m *Manager) TryInTurn(predictFailure func(Action) string) func(Request) (c
 		if alone && len(t.todo) > 0 { // the request also causes what follows its reply, such as the start of a dependent service
 			t.run()
 		}
+		if r.Verb == cluster.MaintenanceOff && reply.Result == cluster.Success {
+			t.fenceMissing()
+		}
+		if r.Verb == cluster.Drain {
+			t.warnOfNewRisks(m)
+		}
+		t.listLaterMoves()
 		return reply.Result, reply.Owner, t.DryRun
 	}
 }
+
+// placingVerbs are the requests that start or move their service, so that the rating of the nodes matters.
+var placingVerbs = []cluster.Verb{cluster.Enable, cluster.Restart, cluster.Relocate, cluster.Migrate}
 
 // dryRun is a simulation in which every operation succeeds unless it is predicted to fail.
 type dryRun struct {
@@ -68,8 +82,9 @@ type dryRun struct {
 	entries []cluster.Entry // the simulated history
 	// stopWarnings holds, by service, what its stop would cost.
 	stopWarnings map[string]string
-	strays       map[string]stray // what the nodes would find beyond the started services
-	stopped      []string         // the services that were stopped
+	strays       map[string]stray    // what the nodes would find beyond the started services
+	stopped      []string            // the services that were stopped
+	pending      []cluster.LaterMove // the moves that would follow without the current request
 }
 
 // failure returns why an operation is predicted to fail, or "" if it would succeed.
@@ -179,7 +194,7 @@ func (t *dryRun) take(actions []Action) {
 			}
 			t.todo = append(t.todo, a)
 		case Fence:
-			// Ending maintenance mode can fence nodes. The dry run only lists that step.
+			// Ending maintenance mode can fence nodes. dryRun.fenceMissing simulates the result.
 			t.Steps = append(t.Steps, t.m.Named(a.String()))
 		case Inquire:
 			if !t.m.node(a.About).down() {

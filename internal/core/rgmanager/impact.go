@@ -33,6 +33,7 @@ func (m *Manager) Impacts(text string) ([]cluster.Impact, error) {
 	for _, s := range slices.Concat(m.order, added) {
 		impacts = append(impacts, m.impact(t, s.name, strays[s.name]))
 	}
+	m.noteLaterMoves(t, impacts)
 	return impacts, m.noteLaterStops(t, impacts)
 }
 

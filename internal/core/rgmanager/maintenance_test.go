@@ -76,7 +76,7 @@ func TestMaintenanceDryRun(t *testing.T) {
 
 func TestMaintenanceDryRunShowsFencing(t *testing.T) {
 	off := rgmanager.Request{ID: "off", From: 1, Verb: cluster.MaintenanceOff}
-	if _, _, run := managerAfter(t, "maintenance-on; cut node3").Try(off, nil); strings.Join(run.Steps, "; ") != "fence node3 by node1" {
+	if _, _, run := managerAfter(t, "maintenance-on; cut node3").Try(off, nil); !strings.HasPrefix(strings.Join(run.Steps, "; "), "fence node3 by node1; wait until node3 is fenced") {
 		t.Errorf("steps %q", run.Steps)
 	}
 }

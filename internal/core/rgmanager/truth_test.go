@@ -280,6 +280,9 @@ func (s forecastSite) compareUpdate(name string, edit func(rm conf.Element)) []c
 			if line.Service == service.Name {
 				said = line.Does
 			}
+			if line.Service == service.Name && line.Does == "not running" && after.Service(service.Name).Owner != 0 {
+				s.Errorf("%s: the preview says %q of a service that starts", name, line)
+			}
 		}
 		from, to := before.NodeName(before.Service(service.Name).Owner, ""), after.NodeName(after.Service(service.Name).Owner, "")
 		stops := slices.ContainsFunc(operations, func(op string) bool { return strings.HasPrefix(op, "stop "+service.Name+" ") })

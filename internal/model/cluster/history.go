@@ -52,4 +52,5 @@ type DryRun struct {
 	Warnings   []string    `json:"warnings,omitempty"`  // warnings of the readiness check; they do not affect the result
 	Target     NodeID      `json:"target,omitempty"`    // the node that the manager has chosen for a migration without a target
 	NotReady   bool        `json:"not_ready,omitempty"` // a step is predicted to fail; the real request would still try it
+	Later      []LaterMove `json:"later,omitempty"`     // the later moves of the requested service, and those that the request causes
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Protection predicts what the failure of each node would do to the started services.
@@ -141,4 +142,32 @@ type Impact struct {
 	StopsLater bool `json:"stops_later,omitempty"`
 	// Problem is why it does not run afterwards, or else the rule that it then breaks by running on To.
 	Problem string `json:"problem,omitempty"`
+	// Later is its first move after the update. MovesAnyway is set if that move also happens without the update.
+	Later       LaterMove `json:"later,omitzero"`
+	MovesAnyway bool      `json:"moves_anyway,omitempty"`
+}
+
+// LaterMove is a move that waits for the end of a failback_delay.
+type LaterMove struct {
+	Service string `json:"name"`
+	From    string `json:"from"`
+	To      string `json:"to,omitempty"`    // empty if the service does not start again
+	Stops   bool   `json:"stops,omitempty"` // the move is no live migration
+	At      int64  `json:"at"`              // seconds since the epoch
+}
+
+// When says when the move begins.
+func (l LaterMove) When() string {
+	return "at about " + time.Unix(l.At, 0).Format("15:04:05 MST") + ", when failback_delay ends"
+}
+
+// String words the move like a step of a dry run.
+func (l LaterMove) String() string {
+	switch {
+	case l.To == "":
+		return fmt.Sprintf("%s: stop %s on %s", l.When(), l.Service, l.From)
+	case l.Stops:
+		return fmt.Sprintf("%s: stop %s on %s, and start it on %s", l.When(), l.Service, l.From, l.To)
+	}
+	return fmt.Sprintf("%s: migrate %s from %s to %s", l.When(), l.Service, l.From, l.To)
 }

@@ -96,9 +96,24 @@ func OtherConsequences(released string, forecast []cluster.Impact) []Consequence
 	return slices.DeleteFunc(Consequences(nil, forecast), func(c Consequence) bool { return c.Service == released })
 }
 
-// with words the impact of an update on the service of a change. It names no node for a start, because that depends
-// on the order in which other operations end.
+// with words the impact of an update on the service of a change.
 func (c Change) with(i cluster.Impact) Consequence {
+	one := c.atOnce(i)
+	switch later := i.Later; {
+	case later.Service == "":
+		return one
+	case later.Stops:
+		one.Does += "; " + later.When() + ", it WILL BE STOPPED" + suffix(", and started on ", later.To)
+	default:
+		one.Does += "; " + later.When() + ", it WILL BE MIGRATED to " + later.To
+	}
+	one.Harm = one.Harm || !i.MovesAnyway
+	return one
+}
+
+// atOnce is Change.with without the later move. It names no node for a start, because that depends on the order in
+// which other operations end.
+func (c Change) atOnce(i cluster.Impact) Consequence {
 	name, isVM := strings.CutPrefix(c.Service, "vm:")
 	harm := func(text string) Consequence {
 		return Consequence{Change: c, Does: text + suffix(": ", i.Problem), Harm: true}
@@ -114,7 +129,7 @@ func (c Change) with(i cluster.Impact) Consequence {
 		return harm(stop)
 	case i.Stops:
 		return harm(stop + ", and started again")
-	case c.Effect == Indirect && i.From == "" && i.To != "":
+	case i.From == "" && i.To != "":
 		return harm("WILL BE STARTED; to keep it off, disable it")
 	case i.From == "":
 		return Consequence{Change: c, Does: cmp.Or(suffix("may still be running on ", i.Suspected), "not running")}
@@ -137,6 +152,8 @@ func (c Change) spares(i cluster.Impact) string {
 		return "left running on " + i.From + ", unmanaged and without failover" + suffix(". ", i.Advice)
 	case c.Effect == Removed:
 		return "left running on " + i.From + " and no longer managed, because it is frozen"
+	case c.Effect == Indirect:
+		return "keeps running on " + i.From
 	case c.Effect == NextStart:
 		return "applies at the next start; keeps running on " + i.From
 	case c.Effect == NextMigration:

@@ -26,6 +26,7 @@ func TestConsequences(t *testing.T) {
 		{NextStart, impact{From: "n1", To: "n1"}, "applies at the next start; keeps running on n1", false},
 		{Immediate, impact{From: "n1", To: "n2"}, "WILL BE MIGRATED from n1 to n2", true},
 		{Immediate, impact{From: "n1", To: "n1", Problem: "why"}, "keeps running on n1, AGAINST THE NEW RULES: why", true},
+		{Immediate, impact{To: "n1"}, "WILL BE STARTED; to keep it off, disable it", true},
 		{Whole, impact{From: "n1", To: "n1"}, "WILL BE RESTARTED on n1", true},
 		{Whole, impact{From: "n1", To: "n1", Frozen: true}, "applies when unfrozen; keeps running on n1", false},
 		{Added, impact{From: "n1", To: "n1"}, "already runs, and is adopted without a restart", false},
