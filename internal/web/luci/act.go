@@ -89,6 +89,9 @@ func (p preview) Possible() bool {
 	return p.Result == cluster.Success || p.Result == cluster.AlreadyRunning
 }
 
+// EffectsID identifies the expected result and steps.
+func (p preview) EffectsID() string { return effectsID(p.Answer) }
+
 // Refusal says why the action is not possible. The text of the result Failure says nothing.
 func (p preview) Refusal() string {
 	if p.Result == cluster.Failure && p.Problem != "" {
@@ -126,20 +129,29 @@ func (q *request) try() error {
 	if err != nil {
 		return err
 	}
+	one, err := q.preview(p, w)
+	if err != nil {
+		return err
+	}
+	return q.show("try", one.Title(), false, p, one)
+}
+
+// preview performs the dry run of an action.
+func (q *request) preview(p picture, w action) (preview, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), previewTime)
 	defer cancel()
 	a := w.Action
 	a.DryRun = true
 	answer, err := q.session.cmand.Act(ctx, a)
 	if err != nil {
-		return problem{http.StatusBadGateway, "Cannot preview the action. " + explain(err)}
+		return preview{}, problem{http.StatusBadGateway, "Cannot preview the action. " + explain(err)}
 	}
 	if answer.Result == cluster.Denied {
-		return problem{http.StatusForbidden, "You have read-only access. To operate services, join the group cluster and log in again."}
+		return preview{}, problem{http.StatusForbidden, "You have read-only access. To operate services, join the group cluster and log in again."}
 	}
 	if w.Verb == cluster.Migrate && w.Target == 0 { // the confirmation names the node that the manager has chosen
 		if answer.DryRun == nil || answer.DryRun.Target == 0 {
-			return problem{http.StatusConflict, "Cannot migrate " + w.Service + ": no other node is eligible. See Placement on its page."}
+			return preview{}, problem{http.StatusConflict, "Cannot migrate " + w.Service + ": no other node is eligible. See Placement on its page."}
 		}
 		w.Target, w.Node = answer.DryRun.Target, p.NodeName(answer.DryRun.Target)
 		w.What = w.Offer.describe(w.Service, w.Node)
@@ -150,7 +162,7 @@ func (q *request) try() error {
 	if w.stops() && answer.DryRun != nil {
 		answer.DryRun.Warnings = append(answer.DryRun.Warnings, q.deadlines(p, []string{w.Service}, true)...)
 	}
-	return q.show("try", w.Title(), false, p, preview{w, answer})
+	return preview{w, answer}, nil
 }
 
 // act performs the action that the form requests, as a background task.
@@ -162,6 +174,15 @@ func (q *request) act() error {
 	w, err := q.formAction(p, q.FormValue("service"))
 	if err != nil {
 		return err
+	}
+	if q.confirms() {
+		one, err := q.preview(p, w)
+		if err != nil {
+			return err
+		}
+		if q.outdated(one.EffectsID()) {
+			return q.askAgain("try", one.Title(), p, one)
+		}
 	}
 	return q.begin(w.What, w.Next, func(ctx context.Context, c *wire.Client) (outcome, error) { return w.run(ctx, c, p) })
 }
@@ -208,12 +229,15 @@ func (q *request) checkFenceDevices() error {
 		if err != nil {
 			return outcome{}, err
 		}
-		end, failed := outcome{}, 0
+		end, failed, untested := outcome{}, 0, 0
 		for _, r := range answer.Runs {
 			line := fmt.Sprintf("%s by %s, from %s: %s", r.Node, cmp.Or(r.Name, r.Agent), r.From, r.Result)
 			if !r.OK() {
 				failed++
 				line += ": " + cluster.FenceCause(r.Error)
+			}
+			if r.Result == wire.StatusUnsupported {
+				untested++
 			}
 			end.lines = append(end.lines, line)
 		}
@@ -221,7 +245,11 @@ func (q *request) checkFenceDevices() error {
 			failed++
 			end.lines = append(end.lines, n.Node+" did not run the test: "+n.Problem)
 		}
-		end.failed, end.text = failed > 0, fmt.Sprintf("%d of %d tests passed", len(answer.Runs)+len(answer.Silent)-failed, len(answer.Runs)+len(answer.Silent))
+		tests := len(answer.Runs) + len(answer.Silent)
+		end.failed, end.text = failed > 0, fmt.Sprintf("%d of %d tests passed", tests-failed-untested, tests)
+		if untested > 0 {
+			end.text += fmt.Sprintf("; %d could not run, because the fence agent has no status action", untested)
+		}
 		return end, nil
 	})
 }
@@ -240,6 +268,9 @@ func (q *request) acknowledge() error {
 	if err := q.typed(node); err != nil {
 		return err
 	}
+	if l := q.lossOf(p, m); q.outdated(l.EffectsID()) {
+		return q.askAgain("ack again", "Confirm that "+node+" is powered off", p, l)
+	}
 	return q.begin("confirm that "+node+" is powered off", "/fencing", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		return outcome{text: "Marked as fenced"}, c.AckFence(ctx, node)
 	})
@@ -257,6 +288,9 @@ func (q *request) fence() error {
 	}
 	if err := q.typed(m.Name); err != nil {
 		return err
+	}
+	if l := q.lossOf(p, m); q.outdated(l.EffectsID()) {
+		return q.askAgain("fence again", "Fence "+m.Name, p, l)
 	}
 	return q.begin("fence "+m.Name, link("/node", "name", m.Name), func(ctx context.Context, c *wire.Client) (outcome, error) {
 		answer, err := c.Fence(ctx, wire.FenceRequest{Node: m.Name, Action: wire.FenceOff})

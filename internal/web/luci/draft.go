@@ -207,6 +207,10 @@ func (q *request) push() error {
 		}
 		return q.showReview(r)
 	}
+	if q.outdated(r.EffectsID()) {
+		r.Notices = append(r.Notices, effectsChanged)
+		return q.showReview(r)
+	}
 	one, accepted := q.session, len(r.Failures) > 0 && q.PostFormValue("accept") != ""
 	return q.begin(fmt.Sprintf("push configuration %d", r.Next), "/configuration", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		tried, err := c.TryConfig(ctx, r.text)

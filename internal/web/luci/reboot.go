@@ -35,21 +35,32 @@ func (q *request) previewReboot() error {
 	if err != nil {
 		return err
 	}
+	page, err := q.tryReboot(f)
+	if err != nil {
+		return err
+	}
+	return q.show("reboot", capitalized(f.What), false, p, page)
+}
+
+// rebootPreview is a rolling reboot with the answer of its dry run.
+type rebootPreview struct {
+	Form      rebootForm
+	Answer    wire.Answer
+	EffectsID string
+}
+
+func (q *request) tryReboot(f rebootForm) (rebootPreview, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), previewTime)
 	defer cancel()
 	f.DryRun = true
 	answer, err := q.session.cmand.Reboot(ctx, f.RebootRequest)
 	if err != nil {
-		return problem{http.StatusBadGateway, "Cannot preview the reboot. " + explain(err)}
+		return rebootPreview{}, problem{http.StatusBadGateway, "Cannot preview the reboot. " + explain(err)}
 	}
 	if answer.Result == cluster.Denied {
-		return problem{http.StatusForbidden, "Only an administrator can reboot nodes."}
+		return rebootPreview{}, problem{http.StatusForbidden, "Only an administrator can reboot nodes."}
 	}
-	title := action{What: f.What}.Title()
-	return q.show("reboot", title, false, p, struct {
-		Form   rebootForm
-		Answer wire.Answer
-	}{f, answer})
+	return rebootPreview{f, answer, effectsID(answer)}, nil
 }
 
 // reboot queues nodes for a rolling reboot, or cancels it. The Status page then shows the progress.
@@ -61,6 +72,15 @@ func (q *request) reboot() error {
 	}
 	if q.FormValue("cancel") != "" {
 		f = rebootForm{RebootRequest: wire.RebootRequest{Cancel: true}, What: "cancel the rolling reboot"}
+	}
+	if q.confirms() {
+		page, err := q.tryReboot(f)
+		if err != nil {
+			return err
+		}
+		if q.outdated(page.EffectsID) {
+			return q.askAgain("reboot", capitalized(f.What), p, page)
+		}
 	}
 	return q.begin(f.What, "/", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		answer, err := c.Reboot(ctx, f.RebootRequest)

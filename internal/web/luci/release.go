@@ -2,6 +2,7 @@ package luci
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -37,16 +38,30 @@ func (q *request) confirmRelease() error {
 	if err != nil {
 		return err
 	}
-	active, err := q.configVersion(0)
+	page, err := q.previewRelease(r)
 	if err != nil {
 		return err
 	}
+	return q.show("release", "Release "+r.Name, false, p, page)
+}
+
+// releasePreview is a VM with the effects of its release on the other services.
+type releasePreview struct {
+	row
+	Others []conf.Consequence
+}
+
+// EffectsID identifies what the page says about the VM and the other services.
+func (r releasePreview) EffectsID() string { return digest(fmt.Sprint(r.Runs, r.Node, r.Others)) }
+
+func (q *request) previewRelease(r row) (releasePreview, error) {
+	active, err := q.configVersion(0)
+	if err != nil {
+		return releasePreview{}, err
+	}
 	next, _ := backup.WithoutVM(active.Text, strings.TrimPrefix(r.Name, "vm:")) // the release reports that error
 	forecast, _ := q.session.cmand.Forecast(q.Context(), next)                  // without one, nothing is promised
-	return q.show("release", "Release "+r.Name, false, p, struct {
-		row
-		Others []conf.Consequence
-	}{r, conf.OtherConsequences(r.Name, forecast)})
+	return releasePreview{r, conf.OtherConsequences(r.Name, forecast)}, nil
 }
 
 // release removes a VM from the cluster without stopping it, like ccs --releasevm.
@@ -55,6 +70,15 @@ func (q *request) release() error {
 	r, err := q.formRelease(p)
 	if err != nil {
 		return err
+	}
+	if q.confirms() {
+		page, err := q.previewRelease(r)
+		if err != nil {
+			return err
+		}
+		if q.outdated(page.EffectsID()) {
+			return q.askAgain("release", "Release "+r.Name, p, page)
+		}
 	}
 	return q.begin("release "+r.Name, "/vms", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		released, err := c.Release(ctx, r.Name)

@@ -61,6 +61,24 @@ func (q *request) trySeveral(p picture) error {
 	if err != nil {
 		return err
 	}
+	page, err := q.previewBatch(p, b)
+	if err != nil {
+		return err
+	}
+	return q.show("try several", page.Title(), false, p, page)
+}
+
+// batchPreview is a batch with the answers of its dry run.
+type batchPreview struct {
+	action
+	Previews  []preview
+	Confirm   string // label of the button; empty if no action is possible
+	Deadlines []string
+	EffectsID string // covers only the actions that the button submits
+}
+
+// previewBatch performs the dry run of a batch.
+func (q *request) previewBatch(p picture, b batch) (batchPreview, error) {
 	var actions []wire.Action
 	for _, w := range b {
 		actions = append(actions, w.Action)
@@ -69,27 +87,24 @@ func (q *request) trySeveral(p picture) error {
 	defer cancel()
 	answers, err := q.session.cmand.Preview(ctx, actions)
 	if err != nil {
-		return problem{statusOf(err), "Cannot preview the action. " + explain(err)}
+		return batchPreview{}, problem{statusOf(err), "Cannot preview the action. " + explain(err)}
 	}
-	page := struct {
-		action
-		Previews  []preview
-		Confirm   string // label of the button; empty if no action is possible
-		Deadlines []string
-	}{action: b.what(len(b))}
+	page := batchPreview{action: b.what(len(b))}
 	var affected []string
+	var submitted []wire.Answer
 	for i, answer := range answers {
 		one := preview{b[i], answer}
 		page.Previews = append(page.Previews, one)
 		if one.Possible() && !one.Needless(p.Status.Service(one.Service)) {
-			affected = append(affected, one.Service)
+			affected, submitted = append(affected, one.Service), append(submitted, answer)
 			page.Confirm = b.what(len(affected)).Title()
 		}
 	}
 	if page.stops() {
 		page.Deadlines = q.deadlines(p, affected, true)
 	}
-	return q.show("try several", page.Title(), false, p, page)
+	page.EffectsID = effectsID(submitted...)
+	return page, nil
 }
 
 // actOnSeveral performs a batch. It stops at the first failure, because the cause may harm the other VMs too.
@@ -97,6 +112,15 @@ func (q *request) actOnSeveral(p picture) error {
 	b, err := q.formBatch(p)
 	if err != nil {
 		return err
+	}
+	if q.confirms() {
+		page, err := q.previewBatch(p, b)
+		if err != nil {
+			return err
+		}
+		if q.outdated(page.EffectsID) {
+			return q.askAgain("try several", page.Title(), p, page)
+		}
 	}
 	return q.begin(b.what(len(b)).What, "/vms", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		all := outcome{text: cluster.Success.String()}

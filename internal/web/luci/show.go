@@ -165,10 +165,11 @@ func (q *request) node() error {
 		IfGone      string // URL that simulates this node going down, or coming up if it is offline
 		ElementPath string // path of the node's element in cluster.conf
 		OldCode     oldCode
+		Loss        loss
 	}{columns[slices.IndexFunc(columns, func(c column) bool { return c.ID == m.ID })], voter, err != nil, p.rows(func(s cluster.Service) bool { return s.Owner == m.ID }),
 		p.rows(func(s cluster.Service) bool { return s.LastOwner == m.ID && p.waitsFor(s) != "" }),
 		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID && !isGap(e) }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name),
-		q.oldCodeOn(m.Name)})
+		q.oldCodeOn(m.Name), q.lossOf(p, m)})
 }
 
 // past returns the history with its gaps, oldest first.
@@ -233,10 +234,15 @@ func (q *request) tasks() error {
 func (q *request) fencing() error {
 	p, _ := q.site.feed.now(q.Context())
 	past, err := q.past()
+	losses := map[cluster.NodeID]loss{}
+	for _, f := range p.Status.Fencing {
+		losses[f.Node] = q.lossOf(p, p.Status.Member(f.Node))
+	}
 	return q.show("fencing", "Fencing", true, p, struct {
 		Past   []cluster.Entry
 		Silent bool
-	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != cluster.EntryFence && !isGap(e) }), 50), err != nil})
+		Losses map[cluster.NodeID]loss
+	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != cluster.EntryFence && !isGap(e) }), 50), err != nil, losses})
 }
 
 // At formats a Unix time in milliseconds, such as the end of a fence attempt.

@@ -37,6 +37,8 @@ type fake struct {
 	config string // in force, as version 8; empty: it is running
 	asked  atomic.Int32
 	hangs  chan struct{} // nil: it answers; else until it is closed it does not
+
+	deviceRuns []wire.FenceRun // the result of a test of the fence devices; nil: one failure
 }
 
 func (f *fake) wait(ctx context.Context) {
@@ -153,6 +155,9 @@ func (f *fake) LeaveCluster(_ context.Context, l wire.Leaving) error {
 
 func (f *fake) CheckFenceDevices(_ context.Context, q wire.FenceDeviceCheck) (wire.FenceDeviceCheckAnswer, error) {
 	f.do("rehearse")
+	if f.deviceRuns != nil {
+		return wire.FenceDeviceCheckAnswer{Runs: f.deviceRuns}, nil
+	}
 	return wire.FenceDeviceCheckAnswer{Runs: []wire.FenceRun{{Node: name("node1"), From: name("node2"), Name: name("bmc"), Result: "failed", Error: name("no route")}}}, nil
 }
 
