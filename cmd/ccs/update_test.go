@@ -27,7 +27,7 @@ func TestChange(t *testing.T) {
 	r.wantSteps()
 
 	r.services[0].State = cluster.Stopped
-	r.want(0, "--change web recovery=relocate", "vm:web is stopped (WILL BE STARTED", "Activated version 2.")
+	r.want(0, "--change web recovery=relocate", "vm:web: recovery restart -> relocate (WILL BE STARTED", "Activated version 2.")
 	r.want(0, "--change web recovery=relocate", "No change.")
 	r.wantSteps("update")
 	if want := strings.NewReplacer(`config_version="1"`, `config_version="2"`, `time="60"`, `time="60" recovery="relocate"`).Replace(before); r.active() != want {

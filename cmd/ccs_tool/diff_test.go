@@ -31,8 +31,7 @@ func TestDiffOfServices(t *testing.T) {
 			"service:web: stops script:shared; starts script:shared (applies immediately; the other resources keep running on node2)\n"},
 		{"frozen", `file="/x"`, `file="/y"`, on(cluster.Started, cluster.Frozen),
 			"service:web: stops script:x; starts script:x (applies when unfrozen; keeps running on node2)\n"},
-		{"stopped", `file="/x"`, `file="/y"`, on(cluster.Stopped, 0), "service:web: stops script:x; starts script:x (not running)\n" +
-			"service:web is stopped (WILL BE STARTED; to keep it off, disable it)\n"},
+		{"stopped", `file="/x"`, `file="/y"`, on(cluster.Stopped, 0), "service:web: stops script:x; starts script:x (WILL BE STARTED; to keep it off, disable it)\n"},
 		{"a policy", `<service name="web"`, `<service name="web" recovery="relocate"`, on(cluster.Started, 0),
 			"service:web: recovery restart -> relocate (applies immediately; keeps running on node2)\n"},
 		{"a domain where there was none", `<service name="web"`, `<service name="web" domain="first"`, on(cluster.Started, 0),
