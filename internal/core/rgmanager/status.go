@@ -96,7 +96,6 @@ func (m *Manager) fencingStatus(id cluster.NodeID) cluster.Fencing {
 	}
 	if n.State == fenceClaimed && !n.Online { // an agent has succeeded, so earlier failures no longer cause the wait
 		f.Attempts, f.LastError = 0, ""
-		f.Tried = slices.DeleteFunc(f.Tried, func(a cluster.Attempt) bool { return a.Error != "" })
 	}
 	return f
 }

@@ -26,8 +26,11 @@ func DeviceFailure(device, output string) string {
 	return device + ": " + string(cause)
 }
 
-// Cause describes the latest failure in one line, or is empty if nothing has failed.
+// Cause describes the latest failure in one line, or is empty if no failure delays the fencing.
 func (f Fencing) Cause() string {
+	if f.Attempts == 0 && f.LastError == "" { // Tried can still list the methods that have failed before a success
+		return ""
+	}
 	for _, a := range slices.Backward(f.Tried) {
 		if a.Error != "" {
 			return DeviceFailure(a.Device, a.Error)

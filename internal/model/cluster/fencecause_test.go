@@ -16,3 +16,10 @@ func TestFenceCause(t *testing.T) {
 		}
 	}
 }
+
+func TestNoCauseAfterASuccess(t *testing.T) {
+	f := Fencing{Tried: []Attempt{{Device: "bmc", Error: "timed out"}, {Device: "pdu"}}}
+	if got := f.Cause(); got != "" {
+		t.Errorf("Cause() = %q; want none", got)
+	}
+}
