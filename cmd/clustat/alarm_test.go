@@ -59,7 +59,7 @@ func TestAlarmList(t *testing.T) {
 	const countdown = "The wait ends by 12:03:34"
 	pulledCord := func(st *cluster.Status) {
 		st.Members[1].Online, st.Members[1].Manager = false, false
-		st.Fencing = []cluster.Fencing{{Node: 2, Waiting: countdown, Tried: []cluster.Attempt{{Device: "bmc2", Error: "ERROR: Failed: Unable to obtain correct plug status"}}}}
+		st.Fencing = []cluster.Fencing{{Node: 2, Waiting: countdown, LastError: "exit status 1", Tried: []cluster.Attempt{{Device: "bmc2", Error: "ERROR: Failed: Unable to obtain correct plug status"}}}}
 		st.Services[0] = cluster.Service{Name: "vm:a", State: cluster.Stopped, LastOwner: 2, Incident: &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: "n2 is not fenced"}}
 	}
 	manyIncidents := func(st *cluster.Status) {
