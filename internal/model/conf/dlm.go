@@ -81,7 +81,7 @@ func (r *reader) dlm(root *etree.Element, c *Config) {
 	}
 	protocol, _ := attr(dlm, "protocol")
 	if c.DLM.SCTP = protocol == "sctp"; !slices.Contains([]string{"", "tcp", "sctp", "detect"}, protocol) {
-		r.ignore(dlm, "protocol", "unknown protocol %q; using tcp: expected tcp, sctp or detect", protocol)
+		r.replace(dlm, "protocol", "tcp", "unknown protocol %q: expected tcp, sctp or detect", protocol)
 	}
 	n := 0
 	if r.number(dlm, "log_debug", &n) && n != 0 {

@@ -40,6 +40,8 @@ type Fault struct {
 	Interim bool
 	// Ignored is set for a warning that an attribute is ignored, or is read as another value.
 	Ignored bool
+	// Problem is the message without the value that is used instead. It is empty if the message does not end with one.
+	Problem string `json:"-"`
 	// New is set for advice about a likely slip that the active configuration lacks. An update shows it.
 	New bool
 }

@@ -152,7 +152,7 @@ func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duratio
 	}
 	tko := r.bounded(e, "tko", 1, maxCycles, max(int(token/interval-1)/2, 4))
 	if tko < 3 {
-		r.ignore(e, "tko", "tko %d declares a node down after one slow write; using 3", tko)
+		r.replace(e, "tko", "3", "tko %d declares a node down after one slow write", tko)
 		tko = 3
 	}
 	q.Interval, q.Timeout = min(interval, token/4), interval*time.Duration(tko)
@@ -167,7 +167,7 @@ func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duratio
 	q.Lease = cmp.Or(poll, max(q.VoteTimeout, pathFailover+stallMargin+token/4+2*q.Interval))
 	switch {
 	case q.Interval < interval:
-		r.ignore(e, "interval", "interval %v is too long for the token timeout of %v; using %v", interval, token, q.Interval)
+		r.replace(e, "interval", q.Interval.String(), "interval %v is too long for the token timeout of %v", interval, token)
 	case q.Timeout >= token:
 		r.warn(e, "tko", "interval times tko is %v, but the token timeout of %v decides when a node has failed; remove tko or raise <totem token>", q.Timeout, token)
 	}

@@ -3,6 +3,7 @@ package conf
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,6 +27,13 @@ func (r *reader) warn(e *etree.Element, key, format string, args ...any) {
 func (r *reader) ignore(e *etree.Element, key, format string, args ...any) {
 	r.warn(e, key, format, args...)
 	r.faults[len(r.faults)-1].Ignored = true
+}
+
+// replace records the warning that `used` takes the place of an attribute's value.
+func (r *reader) replace(e *etree.Element, key, used, format string, args ...any) {
+	problem := fmt.Sprintf(format, args...)
+	r.ignore(e, key, "%s; using %s", problem, used)
+	r.faults[len(r.faults)-1].Problem = problem
 }
 
 func (r *reader) refuse(e *etree.Element, key, format string, args ...any) {
@@ -102,7 +110,7 @@ func (r *reader) number(e *etree.Element, key string, to *int) bool {
 	}
 	*to = atoi(v)
 	if !isNumber(v) {
-		r.ignore(e, key, "%s %q is not a number; using %d", key, v, *to)
+		r.replace(e, key, strconv.Itoa(*to), "%s %q is not a number", key, v)
 	}
 	return true
 }

@@ -49,6 +49,7 @@ type scanner struct {
 	pos             int
 	tags            []tag
 	open            []int // indexes of the tags that enclose pos
+	comments        []Span
 	flaws           []flaw
 	textOutsideRoot bool // text outside the root was reported
 	lost            bool // part of the text could not be read: tags or attributes are missing
@@ -68,14 +69,20 @@ var reference = regexp.MustCompile(`^&(amp|lt|gt|quot|apos|#[0-9]+|#x[0-9A-Fa-f]
 func scan(src string) *scanner {
 	s := &scanner{src: src, lines: newLines(src)}
 	s.characters()
-	s.pos = len(src) - len(strings.TrimPrefix(src, "\uFEFF"))
+	s.markup()
+	return s
+}
+
+// markup reads the whole text.
+func (s *scanner) markup() {
+	s.pos = len(s.src) - len(strings.TrimPrefix(s.src, "\uFEFF"))
 	start := s.pos
 	for s.pos < len(s.src) {
 		rest := s.src[s.pos:]
 		switch {
 		case len(s.flaws) > maxErrors:
 			s.lost = true
-			return s
+			return
 		case rest[0] != '<':
 			s.text()
 		case strings.HasPrefix(rest, "<!--"):
@@ -99,9 +106,8 @@ func scan(src string) *scanner {
 		s.unclosed("the end of the file")
 	}
 	if len(s.tags) == 0 {
-		s.flaw(len(src), "no element found: expected <cluster>")
+		s.flaw(len(s.src), "no element found: expected <cluster>")
 	}
-	return s
 }
 
 func (s *scanner) flaw(off int, format string, args ...any) {
@@ -193,6 +199,7 @@ func (s *scanner) comment() {
 		s.flaw(from+len("<!--")+i, "-- inside a comment: expected --> (comments cannot be nested)")
 	}
 	s.skip("-->", "comment")
+	s.comments = append(s.comments, Span{From: from, To: s.pos})
 }
 
 // skip advances past a construct that starts at pos and ends with the delimiter `close`. It reports whether

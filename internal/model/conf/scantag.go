@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -161,6 +162,13 @@ func (s *scanner) attribute(t *tag, key string) (ended bool) {
 		s.pos = from + len(value)
 		return false
 	}
+	if next := swallowedAttribute(value, s.src[from+end+1:]); next >= 0 {
+		// The quote that was found opens the value of the next attribute.
+		s.flaw(at, "value of %s has no closing quote: expected %c before the next attribute", label, quote)
+		s.lost, t.secret = true, true
+		s.pos = from + next
+		return false
+	}
 	if i := strings.IndexByte(value, '<'); i >= 0 {
 		s.flaw(from+i, "value of %s contains <: expected &lt;", label)
 	}
@@ -168,6 +176,21 @@ func (s *scanner) attribute(t *tag, key string) (ended bool) {
 	t.attrs = append(t.attrs, tagAttr{key, value, at})
 	s.pos = from + end + 1
 	return false
+}
+
+// attributeStart matches the name and the = of an attribute, at the end of a text.
+var attributeStart = regexp.MustCompile(`\s[\pL_][\pL\d_.:-]*\s*=\s*$`)
+
+// swallowedAttribute returns the offset in a value at which the next attribute appears to start, or -1. `after` is the
+// text after the quote that has ended the value.
+func swallowedAttribute(value, after string) int {
+	if after == "" || strings.IndexByte(whiteSpace+">", after[0]) >= 0 || strings.HasPrefix(after, "/>") {
+		return -1
+	}
+	if at := attributeStart.FindStringIndex(value); at != nil {
+		return at[0]
+	}
+	return -1
 }
 
 // word skips an unquoted value.

@@ -20,7 +20,7 @@ func (r *reader) checkStartOrder(c *Config, elements map[string]*etree.Element) 
 		name, e := s.FullName(), elements[s.FullName()]
 		s.After = slices.DeleteFunc(slices.Clone(s.After), func(before string) bool {
 			if services[before] == nil {
-				r.warn(e, "after", "%s starts after %q, which does not exist: expected full names with commas, such as vm:dc,vm:db", name, before)
+				r.ignore(e, "after", "%s starts after %q, which does not exist: expected full names with commas, such as vm:dc,vm:db", name, before)
 				return true
 			}
 			if reachesNoCycle(services, before, acyclic) {

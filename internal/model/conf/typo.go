@@ -34,6 +34,7 @@ func (r *reader) invisible(e *etree.Element, key, value string) {
 		r.warn(e, key, "device in <%s> begins or ends with a space, which is ignored unless such a path exists; remove it", e.Tag)
 	case strings.TrimSpace(value) != value && !ignoresSpaces(e.FullTag(), key):
 		r.warn(e, key, "%s in <%s> begins or ends with a space or line break, which is part of the value; remove it", key, e.FullTag())
+		r.faults[len(r.faults)-1].Ignored = !IsSecret(key) // a password can end with a space on purpose
 	}
 }
 
