@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
@@ -37,6 +38,7 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 		return &wire.Refusal{Code: wire.Busy, Message: wire.SystemError(syscall.EBUSY)}
 	}
 	d.log.Info("leaving the cluster on request", "remove", l.Remove, "all", l.All, "by", server.Caller(ctx))
+	d.noteLeave(ctx, l.All)
 	if l.All {
 		d.runOnLoop(ctx, func() []local.Effect { return d.core.LeaveAll(time.Now()) })
 		return nil
@@ -51,6 +53,22 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 	}
 	d.Leave()
 	return nil
+}
+
+// noteLeave records who has asked this node, or all nodes, to leave. The entry is sent before the departure, so this
+// node's history gets it too.
+func (d *Daemon) noteLeave(ctx context.Context, all bool) {
+	d.runOnLoop(ctx, func() []local.Effect {
+		if d.core.Manager() == nil {
+			return nil
+		}
+		entry := cluster.Entry{What: cluster.EntryShutdown, By: d.userAtNode(server.Caller(ctx)), From: d.self}
+		if !all {
+			entry.What, entry.NodeName = cluster.EntryLeaveRequest, d.conf().NodeName(d.self)
+			entry.To = d.self
+		}
+		return d.core.Multicast(time.Now(), rgmanager.Noted{Entry: entry})
+	})
 }
 
 // busy reports whether a service in this state prevents an unforced leave. A Failed service does not, although

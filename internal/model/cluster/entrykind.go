@@ -39,6 +39,7 @@ const (
 	EntryUnfence         EntryKind = "unfence"
 	EntryEvict           EntryKind = "evict"
 	EntryPowerOn         EntryKind = "power-on"
+	EntryLeaveRequest    EntryKind = "leave-request"
 	EntryRebootRequest   EntryKind = "reboot-request"
 	EntryCancelReboot    EntryKind = "cancel-reboot"
 	EntryReboot          EntryKind = "reboot"
@@ -50,6 +51,7 @@ const (
 	EntryVote     EntryKind = "vote"
 	EntryExpected EntryKind = "expected"
 	EntryRing     EntryKind = "ring"
+	EntryShutdown EntryKind = "shutdown"
 )
 
 // Entry returns the kind of a request's history entry.
@@ -77,9 +79,9 @@ var EntryKinds = map[Effect][]EntryKind{
 	Remarks: {Lock.Entry(), Unlock.Entry(), MaintenanceOn.Entry(), MaintenanceOff.Entry(),
 		EntryWait, EntryReady, EntryPostpone, EntryHold, EntryAnnounce, EntryEject, EntryReplaceDisk, EntryGrowDisk, EntryLendDisk, EntryMoveDisplay,
 		EntryOwnDefinition, EntryHardStop, EntryGuardOverride, EntryRecord, EntryRestore, EntryConsoleOpen, EntryConsoleClose,
-		EntryFence, EntryUnfence, EntryEvict, EntryPowerOn,
+		EntryFence, EntryUnfence, EntryEvict, EntryPowerOn, EntryLeaveRequest,
 		EntryRebootRequest, EntryCancelReboot, EntryReboot, EntryRebootSkipped, EntryRebootCancelled,
-		EntryUpdate, EntryQuorum, EntryVote, EntryExpected, EntryRing},
+		EntryUpdate, EntryQuorum, EntryVote, EntryExpected, EntryRing, EntryShutdown},
 }
 
 var effects = func() map[EntryKind]Effect {
