@@ -21,7 +21,7 @@ func bridgedTraffic(ctx context.Context, h *host, out *notes, uses map[string][]
 	for _, bridge := range bridges {
 		if chain := rules.drops(packet{device: bridge, bridged: true}); chain != "" {
 			out.add("firewall", cluster.FoundWarning, acceptBridged(chain, bridge),
-				fmt.Sprintf("guests on bridge %s are unreachable on this node, because br_netfilter passes their traffic to the firewall, which drops it (chain %s)", bridge, chain))
+				fmt.Sprintf("guests on bridge %s are unreachable on the node, because br_netfilter passes their traffic to the firewall, which drops it (chain %s)", bridge, chain))
 		}
 	}
 }

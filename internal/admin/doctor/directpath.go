@@ -40,7 +40,7 @@ func directPath(ctx context.Context, h *host, out *notes) error {
 				if errors.Is(err, cluster.ErrExpires) {
 					report = out.warn
 				}
-				report("ls -l /etc/pki/qemu # QEMU's user must read ca-cert.pem, server-cert.pem, server-key.pem, client-cert.pem and client-key.pem", "migrations with TLS need valid certificates on this node: %v", err)
+				report("ls -l /etc/pki/qemu # QEMU's user must read ca-cert.pem, server-cert.pem, server-key.pem, client-cert.pem and client-key.pem", "migrations with TLS need valid certificates on the node: %v", err)
 			}
 		}
 		for _, n := range h.peers() {
@@ -50,7 +50,7 @@ func directPath(ctx context.Context, h *host, out *notes) error {
 					case errors.As(err, new(cluster.Detour)):
 						out.warn("ip address; nft list ruleset # on both nodes", "the direct path to %s does not work: %v", n.Name, err)
 					case err != nil:
-						out.peerFault(n.Name, "ip address; nft list ruleset # on both nodes", "VMs cannot migrate from this node to %s on the direct path: %v", n.Name, err)
+						out.peerFault(n.Name, "ip address; nft list ruleset # on both nodes", "VMs cannot migrate from the node to %s on the direct path: %v", n.Name, err)
 					}
 				})
 			}

@@ -15,7 +15,7 @@ func TestDirectPath(t *testing.T) {
 		`migrate_options="--parallel"`:                           nil,
 		`migration_transport="tcp"`:                              {port},
 		`migration_transport="tcp" migrate_options="--parallel"`: {port, parallel},
-		`migration_transport="tls"`:                              {port, "error direct path certificates on this node: expired"},
+		`migration_transport="tls"`:                              {port, "error direct path certificates on the node: expired"},
 	} {
 		f := healthy(t)
 		f.conf = strings.Replace(f.conf, `><vm `, ` migration_network="10.0.5.0/24"><vm `+attributes+" ", 1)

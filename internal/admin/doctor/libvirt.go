@@ -27,7 +27,7 @@ func libvirt(ctx context.Context, h *host, out *notes) error {
 		return err
 	}
 	if err != nil {
-		out.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on this node: %v", err)
+		out.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on the node: %v", err)
 		return nil
 	}
 	for line := range strings.Lines(text) {
@@ -47,7 +47,7 @@ func libvirt(ctx context.Context, h *host, out *notes) error {
 func autostart(_ context.Context, h *host, out *notes) error {
 	for _, svc := range h.Conf.Services {
 		if svc.VM != nil && h.exists("/etc/libvirt/qemu/autostart", filepath.Base(svc.Name)+".xml") {
-			out.warn("virsh autostart --disable "+svc.Name, "libvirt autostart is enabled for %s, so this node starts the VM at boot even if it runs on another node", svc.FullName())
+			out.warn("virsh autostart --disable "+svc.Name, "libvirt autostart is enabled for %s, so the node starts the VM at boot even if it runs on another node", svc.FullName())
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func redundancy(ctx context.Context, h *host, out *notes) error {
 		d := all.with(at)
 		switch {
 		case d == nil:
-			out.fault("ip address; editor /etc/hosts", "this node's name %s resolves to %s, but no interface has that address", name, at)
+			out.fault("ip address; editor /etc/hosts", "the node's name %s resolves to %s, but no interface has that address", name, at)
 			continue
 		case !d.up():
 			out.fault("ip link set "+d.Name+" up", "interface %s, which has the address of %s, has no link", d.Name, name)
@@ -51,9 +51,9 @@ func redundancy(ctx context.Context, h *host, out *notes) error {
 	}
 	switch {
 	case len(under) == 2 && under[0].Name == under[1].Name && under[0].Info.Kind != "bond":
-		out.warn(secondLink, "both cluster links use %s; if that interface stays down, this node is fenced", under[0].Name)
+		out.warn(secondLink, "both cluster links use %s; if that interface stays down, the node is fenced", under[0].Name)
 	case len(under) == 1 && len(h.Node.AltNames) == 0 && !bonded:
-		out.advise(secondLink, "the cluster network has no redundancy; if %s, its cable or its switch stays down, this node is fenced", under[0].Name)
+		out.advise(secondLink, "the cluster network has no redundancy; if %s, its cable or its switch stays down, the node is fenced", under[0].Name)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func volumeGroups(ctx context.Context, h *host, out *notes) error {
 			if g.LockType == "sanlock" {
 				fix = "systemctl enable --now lvmlockd lvmlocks; vgchange --lock-start " + g.Group
 			}
-			out.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so this node cannot activate its volumes", g.Group, g.LockType)
+			out.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so the node cannot activate its volumes", g.Group, g.LockType)
 		case !shared && g.SystemID == "":
 			// Identify the group by both UUID and disk, because cloned hosts have separate local groups with
 			// the same UUID.
@@ -66,7 +66,7 @@ func unusableGroups(ctx context.Context, h *host, out *notes, visible []lvm.Phys
 		switch foreign := d.Cluster != "" && d.Cluster != h.Conf.Name; {
 		case hidden && !foreign:
 			// The suggested command is "lvm lvmdevices", because Debian installs no lvmdevices executable.
-			out.warn("lvm lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so this node cannot use the shared volume group %s", d.Device, d.Group)
+			out.warn("lvm lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so the node cannot use the shared volume group %s", d.Device, d.Group)
 		case foreign && !hidden && !reported[d.Group]:
 			reported[d.Group] = true
 			out.warn(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s # only if no other cluster uses it", d.Group),

@@ -50,9 +50,9 @@ func mail(_ context.Context, h *host, out *notes) error {
 	switch {
 	case len(paths) == 0:
 	case !h.runs("cmannotifyd"):
-		out.warn(startNotifier, "cmannotifyd is not running, so this node delivers no alerts")
+		out.warn(startNotifier, "cmannotifyd is not running, so the node delivers no alerts")
 	case h.exists("/run/systemd/system") && !h.starts("cmannotifyd"):
-		out.warn(startNotifier, "cmannotifyd does not start at boot, so this node delivers no alerts after a power failure or fencing")
+		out.warn(startNotifier, "cmannotifyd does not start at boot, so the node delivers no alerts after a power failure or fencing")
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func missingScripts(all []cluster.Examination) (found []cluster.Finding) {
 				severity = cluster.FoundWarning
 			}
 			found = append(found, cluster.Finding{Severity: severity, Node: e.Node, Check: mailCheck,
-				Text:    fmt.Sprintf("this node cannot deliver alerts through %s: %s has that script, but here it is missing or not executable", path, source[name]),
+				Text:    fmt.Sprintf("the node cannot deliver alerts through %s: %s has that script, but here it is missing or not executable", path, source[name]),
 				Command: command})
 		}
 	}

@@ -21,7 +21,7 @@ func nfs(h *host, out *notes, uses map[string][]readiness.Target) {
 	table, _ := mounts.Active(h.Root)
 	for _, m := range table {
 		if written[m.Point] && m.Served() && !mounts.Retried(h.Root, m.Point) {
-			out.add("nfs", cluster.FoundAdvice, "editor /etc/fstab", m.Point+" is not in /etc/fstab, so cmand does not mount it if its server boots after this host")
+			out.add("nfs", cluster.FoundAdvice, "editor /etc/fstab", m.Point+" is not in /etc/fstab, so cmand does not mount it if its server boots after the node")
 		}
 		if !written[m.Point] || !strings.HasPrefix(m.Type, "nfs") {
 			continue
@@ -34,7 +34,7 @@ func nfs(h *host, out *notes, uses map[string][]readiness.Target) {
 		}
 		switch {
 		case m.Has("nolock") || m.Has("local_lock=all") || m.Has("local_lock=posix"):
-			warn("vers=4,local_lock=none", " keeps its NFS locks on this node, so QEMU's image locks cannot stop a second copy of a VM")
+			warn("vers=4,local_lock=none", " keeps its NFS locks on the node, so QEMU's image locks cannot stop a second copy of a VM")
 		case m.Type == "nfs" && m.Has("vers=3"):
 			warn("vers=4", " uses NFSv3, whose locks do not expire; a dead node's image locks can block a failover until that node returns")
 		}

@@ -15,11 +15,11 @@ const OldCode = "old code"
 func oldCode(ctx context.Context, h *host, out *notes) error {
 	report := outdated.Inspect(ctx, h.Root)
 	if report.Unknown != nil {
-		out.warn("dnf needs-restarting -r # from dnf-plugins-core", "--if-needed may skip a reboot that this node needs: %s", oneLine(report.Unknown.Error()))
+		out.warn("dnf needs-restarting -r # from dnf-plugins-core", "--if-needed may skip a reboot that the node needs: %s", oneLine(report.Unknown.Error()))
 	}
 	reboot := "clusvcadm --reboot " + cluster.ShellWord(h.Node.Name)
 	if reasons := report.Reasons(); len(reasons) > 0 {
-		out.warn(reboot, "this node needs a reboot: %s", strings.Join(reasons, "; "))
+		out.warn(reboot, "the node needs a reboot: %s", strings.Join(reasons, "; "))
 	}
 	for _, p := range report.Processes {
 		remedy := reboot

@@ -33,7 +33,7 @@ func TestOldCode(t *testing.T) {
 		}
 	}
 	got := findings()
-	for _, want := range []string{"warning: this node needs a reboot: /run/reboot-required exists", "clusvcadm --reboot n1",
+	for _, want := range []string{"warning: the node needs a reboot: /run/reboot-required exists", "clusvcadm --reboot n1",
 		"corosync (process 2) runs old code: it maps the deleted /usr/lib/libc.so.6", "the watchdog process (process 3)", "QEMU of web (process 4)"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the findings lack %q:\n%s", want, got)

@@ -15,7 +15,7 @@ func unproven(report cluster.Protection) (found []cluster.Finding) {
 	}
 	for _, node := range report.FenceUnproven {
 		found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Node: node, Check: "protection",
-			Text: "it is unproven that this node's fence devices can switch this node and no other", Command: "fence_check --prove # fences each node; only while all services are disabled"})
+			Text: "the node's fence devices are unproven; no test has shown that they switch the right machine", Command: "fence_check --prove # fences each node; only while all services are disabled"})
 	}
 	return found
 }
@@ -28,7 +28,7 @@ func UnprovenWatchdogs(report cluster.Protection, all []cluster.Examination) (fo
 	for _, e := range all {
 		if driver := e.Facts[driverFact][driverFact]; driver != "" && slices.Contains(report.WatchdogUnproven, e.Node) {
 			found = append(found, cluster.Finding{Severity: cluster.FoundAdvice, Node: e.Node, Check: "watchdog",
-				Text: fmt.Sprintf("it is unproven that the watchdog driver %q resets this node", driver), Command: "fence_check --prove # resets each node; only while all services are disabled"})
+				Text: fmt.Sprintf("it is unproven that the watchdog driver %q resets the node", driver), Command: "fence_check --prove # resets each node; only while all services are disabled"})
 		}
 	}
 	return found

@@ -34,7 +34,7 @@ func services(_ context.Context, h *host, out *notes) error {
 		out.warn("systemctl disable "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
 	}
 	if h.exists("/run/systemd/system") && !slices.ContainsFunc([]string{"cmand", "cman", "rgmanager"}, h.starts) {
-		out.advise("systemctl enable cmand", "cmand does not start at boot, so this node will not rejoin after a power failure or fencing")
+		out.advise("systemctl enable cmand", "cmand does not start at boot, so the node will not rejoin after a power failure or fencing")
 	}
 	return nil
 }
@@ -61,7 +61,7 @@ func watchdogDevice(ctx context.Context, h *host, out *notes) error {
 		return nil // a single node cannot lose quorum
 	}
 	if len(h.glob("/dev/watchdog*")) == 0 {
-		out.advise(softdogRemedy, "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
+		out.advise(softdogRemedy, "there is no watchdog device, so only a fence device can reset the node if its kernel hangs")
 	} else if h.Watchdog != nil {
 		if armed, err := h.Watchdog(ctx); err == nil { // the check "cmand" reports a stopped node
 			watchdogDriver(h, armed, out)
@@ -95,7 +95,7 @@ var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
 
 // fenceMethods checks that the node has a fence method that works after it has lost power.
 func fenceMethods(_ context.Context, h *host, out *notes) error {
-	const waits = "every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual"
+	const waits = "every fence method of the node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual"
 	switch onlyBMC := h.Conf.FencedOnlyByBMC(*h.Node); {
 	case onlyBMC && h.Conf.TwoNode:
 		out.advise("ccs --setwitness # without shared storage, add a PDU as a second <method>", waits)

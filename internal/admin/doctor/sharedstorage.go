@@ -26,7 +26,7 @@ func lockManager(ctx context.Context, h *host, out *notes) error {
 			case s.State == cluster.StorageUnavailable:
 				out.warn("", "shared storage is configured but cannot start: %s", s.Reason)
 			case s.Blocks():
-				out.fault("journalctl -u cmand", "this node accepts no services because its shared storage is not ready: %s", s.Reason)
+				out.fault("journalctl -u cmand", "the node accepts no services because its shared storage is not ready: %s", s.Reason)
 			}
 		}
 	}

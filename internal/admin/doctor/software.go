@@ -25,7 +25,7 @@ func missingSoftware(ctx context.Context, h *host, out *notes, doc *conf.Documen
 			if m.Script != "" {
 				remedy = "install -m 755 SCRIPT " + m.Script
 			}
-			out.fault(remedy, "%s cannot start on this node: %s", svc.FullName(), m.Problem)
+			out.fault(remedy, "%s cannot start on the node: %s", svc.FullName(), m.Problem)
 		}
 	}
 	return nil

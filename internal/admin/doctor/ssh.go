@@ -28,7 +28,7 @@ func logins(ctx context.Context, h *host, out *notes) error {
 			case errors.As(err, new(cluster.Detour)):
 				out.warn("ip address # on both nodes", "the migration path to %s does not work: %v", n.Name, err)
 			case err != nil:
-				out.peerFault(n.Name, readiness.LoginRemedy(n.Name, err), "VMs cannot migrate from this node to %s: %v", n.Name, err)
+				out.peerFault(n.Name, readiness.LoginRemedy(n.Name, err), "VMs cannot migrate from the node to %s: %v", n.Name, err)
 			case len(n.AltNames) > 0:
 				h.linkLogins(ctx, out, n)
 			}

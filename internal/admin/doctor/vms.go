@@ -97,10 +97,10 @@ func vmReadiness(ctx context.Context, h *host, out *notes) error {
 
 // effects maps the severity of a problem to the severity of its finding and to the consequence for VMs.
 var effects = map[cluster.Severity]struct{ severity, text string }{
-	cluster.Hung:                {cluster.FoundError, " cannot run on this node"},
-	cluster.Failing:             {cluster.FoundError, " cannot run on this node"},
-	cluster.Blocker:             {cluster.FoundError, " cannot start on this node"},
-	cluster.StartBlocker:        {cluster.FoundError, " cannot start on this node"},
+	cluster.Hung:                {cluster.FoundError, " cannot run on the node"},
+	cluster.Failing:             {cluster.FoundError, " cannot run on the node"},
+	cluster.Blocker:             {cluster.FoundError, " cannot start on the node"},
+	cluster.StartBlocker:        {cluster.FoundError, " cannot start on the node"},
 	cluster.MigrationBlocker:    {cluster.FoundAdvice, " cannot be live-migrated"},
 	readiness.RelocationBlocker: {cluster.FoundAdvice, " cannot be relocated"},
 	// Unchecked is advice rather than a warning, because an administrator cannot fix it.
@@ -114,10 +114,10 @@ const maxNamed = 5
 func (n *notes) problem(p readiness.Problem, services []string) {
 	effect, subject := effects[p.Severity], strings.Join(services[:min(len(services), maxNamed)], ", ")
 	if p.Need.Kind == cluster.NeedMedium {
-		effect.severity, effect.text = cluster.FoundWarning, " would start on this node with an empty drive"
+		effect.severity, effect.text = cluster.FoundWarning, " would start on the node with an empty drive"
 	}
 	if p.Cause == cluster.CauseLeftOut {
-		effect.text = " would start on this node without a disk"
+		effect.text = " would start on the node without a disk"
 	}
 	if p.Advisory() {
 		effect.severity = cluster.FoundAdvice

@@ -37,7 +37,7 @@ func TestFailoverReadiness(t *testing.T) {
 	}
 	await(0, reason, status...)
 	await(239, "would fail: "+reason, preview(unfit)...)
-	await(1, "would start on this node with an empty drive: "+reason, "cmand", "doctor")
+	await(1, "would start on the node with an empty drive: "+reason, "cmand", "doctor")
 
 	run(t, host2, "virsh", "backup-begin", "vm1", "/run/backup.xml") // lasts until it is aborted
 	await(239, "backup", preview(host3)...)
