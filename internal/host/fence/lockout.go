@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"fangnetz/internal/model/cluster"
 )
 
 // Many BMCs lock an account after three rejected logins, and forget them after five minutes without one. Checks
@@ -83,7 +85,7 @@ func (l *Logins) attempt(ctx context.Context, key string, logIn func() error) er
 	case periodic && (since < pause || r.repeated && since < periodicPause):
 		return rejection(r.why)
 	case since < pause:
-		return fmt.Errorf("%w, so the next attempt waits until %s", rejection(r.why), r.last.Add(pause).Format(time.TimeOnly))
+		return fmt.Errorf("%w, so the next attempt waits until %s", rejection(r.why), cluster.Clock(r.last.Add(pause).Unix()))
 	}
 	err := logIn()
 	why, rejected := errors.AsType[rejection](err)

@@ -102,19 +102,19 @@ func TestWitnessIsNoQuorumDisk(t *testing.T) {
 func TestAlarmBeginsWithTheOutcome(t *testing.T) {
 	at := func(minute int) int64 { return time.Date(2027, 1, 1, 12, minute, 0, 0, time.Local).Unix() }
 	for want, change := range map[string]func(*cluster.Fencing, []cluster.Service){
-		"n2 is unreachable; vm:a and vm:b restart at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+		"n2 is unreachable; vm:a and vm:b restart at about 12:04:00 UTC": func(f *cluster.Fencing, s []cluster.Service) {
 			f.Wait, s[0].RestartsAt, s[1].RestartsAt = &cluster.FencingWait{FencedAt: at(4), KeptUntil: at(3)}, at(4), at(4)
 		},
-		"n2 is unreachable; vm:a restarts at about 12:04:00; vm:b cannot restart on another node": func(f *cluster.Fencing, s []cluster.Service) {
+		"n2 is unreachable; vm:a restarts at about 12:04:00 UTC; vm:b cannot restart on another node": func(f *cluster.Fencing, s []cluster.Service) {
 			f.Wait, s[0].RestartsAt, s[1].Stranded = &cluster.FencingWait{FencedAt: at(4)}, at(4), true
 		},
-		"n2 is cut off; without a repair, its services are stopped hard at about 12:03:00; vm:a and vm:b restart at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+		"n2 is cut off; without a repair, its services are stopped hard at about 12:03:00 UTC; vm:a and vm:b restart at about 12:04:00 UTC": func(f *cluster.Fencing, s []cluster.Service) {
 			f.Wait, s[0].RestartsAt, s[1].RestartsAt = &cluster.FencingWait{Alive: true, FencedAt: at(4), KeptUntil: at(3)}, at(4), at(4)
 		},
-		"n2 is unreachable; vm:a and vm:b wait for its fencing; the cluster tries to fence n2 by 12:04:00": func(f *cluster.Fencing, _ []cluster.Service) {
+		"n2 is unreachable; vm:a and vm:b wait for its fencing; the cluster tries to fence n2 by 12:04:00 UTC": func(f *cluster.Fencing, _ []cluster.Service) {
 			f.Wait = &cluster.FencingWait{Until: at(4)}
 		},
-		"n2 is cut off; its services can be stopped hard at any time; vm:a and vm:b restart at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+		"n2 is cut off; its services can be stopped hard at any time; vm:a and vm:b restart at about 12:04:00 UTC": func(f *cluster.Fencing, s []cluster.Service) {
 			f.Wait = &cluster.FencingWait{Alive: true, FencedAt: at(4)}
 			for i := range s { // as after a restart of cmand
 				s[i].LastOwner, s[i].AwaitedNode, s[i].RestartsAt = 0, 2, at(4)
@@ -123,7 +123,7 @@ func TestAlarmBeginsWithTheOutcome(t *testing.T) {
 		"n2 is cut off; its services were stopped hard; vm:a and vm:b wait for its fencing": func(f *cluster.Fencing, _ []cluster.Service) {
 			f.Wait = &cluster.FencingWait{Alive: true, Ended: true}
 		},
-		"n2 is unreachable; n2 is fenced at about 12:04:00": func(f *cluster.Fencing, s []cluster.Service) {
+		"n2 is unreachable; n2 is fenced at about 12:04:00 UTC": func(f *cluster.Fencing, s []cluster.Service) {
 			f.Wait = &cluster.FencingWait{FencedAt: at(4)}
 			clear(s)
 		},

@@ -51,8 +51,8 @@ func Sentences(text string) (lines []Line) {
 }
 
 // openers get a capital letter at the start of a sentence. Any other word may be a name or a command.
-var openers = strings.Fields(`a after an cannot check cluster fence heuristic if it its local maintenance neither no on or otherwise
-	repair run see shared start that the then there these they this to use`)
+var openers = strings.Fields(`a after an both cannot check cluster every fence guests heuristic if it its local maintenance migrations
+	neither no on or otherwise repair run see shared start that the then there these they this to use volume`)
 
 func sentence(clause string) Line {
 	if first, _, _ := strings.Cut(clause, " "); slices.Contains(openers, first) {

@@ -15,6 +15,9 @@ import (
 	"fangnetz/internal/testing/alarmtest"
 )
 
+// The expected texts name the time zone.
+func init() { time.Local = time.UTC }
+
 func at(second int) int64 { return time.Date(2027, 1, 1, 15, 45, second, 0, time.Local).Unix() }
 
 // lostNodes returns the states in which n2 awaits its fencing.
@@ -58,7 +61,7 @@ func TestAllAlarmsOnATerminal(t *testing.T) {
 	isolated := alarmtest.With(alarm.NoQuorum)
 	st := &isolated.Status
 	st.KeptUntil, st.WaitingCause = at(24), "this node cannot reach n2; the other side is running, so repair the cluster network"
-	st.Waiting = st.WaitingCause + "; local services keep running until 15:45:24 (outage_timeout)"
+	st.Waiting = st.WaitingCause + "; local services keep running until 15:45:24 UTC (outage_timeout)"
 	all := append(lostNodes(), isolated)
 	for _, kind := range alarm.Kinds {
 		all = append(all, alarmtest.With(kind.Code))

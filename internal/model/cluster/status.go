@@ -290,8 +290,8 @@ type FencingWait struct {
 	Ended     bool  `json:"ended,omitempty"` // that time has passed
 }
 
-// Clock formats a time of the status as the time of day.
-func Clock(seconds int64) string { return time.Unix(seconds, 0).Format(time.TimeOnly) }
+// Clock formats a time of the status as the time of day, with this host's time zone.
+func Clock(seconds int64) string { return time.Unix(seconds, 0).Format(time.TimeOnly + " MST") }
 
 // AwaitsFencing reports whether a node has yet to be fenced.
 func (st Status) AwaitsFencing(id NodeID) bool {

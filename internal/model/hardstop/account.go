@@ -128,7 +128,7 @@ func (e Event) Outcomes(style Style) (lines []string) {
 
 // Entry returns the history entry that tells the stop from its cause to the restart.
 func (s Stop) Entry(node func(cluster.NodeID) string) cluster.Entry {
-	style := Style{Clock: func(t time.Time) string { return t.Format(time.TimeOnly) }, Node: node, List: cluster.Abbreviate}
+	style := Style{Clock: func(t time.Time) string { return cluster.Clock(t.Unix()) }, Node: node, List: cluster.Abbreviate}
 	e := Event{s.Cause, []Stop{s}}
 	return cluster.Entry{Began: s.At, Ended: max(s.At, s.RestartedAt), Service: s.Service, What: cluster.EntryHardStop,
 		From: s.Node, To: s.RestartedOn, Result: cluster.Warning, Reason: e.Text(style) + " " + strings.Join(e.Outcomes(style), " ")}

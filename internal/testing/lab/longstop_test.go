@@ -60,7 +60,7 @@ func TestStopOfAWritingGuest(t *testing.T) {
 
 // wantStopExplained requests a long stop on a terminal.
 func wantStopExplained(ctx context.Context, t *testing.T, h *Host, service string) {
-	want := regexp.MustCompile(`(?s)` + service + ` is stopping: the guest has not shut down within 120 s; .* until about \d\d:\d\d:\d\d; clusvcadm --force-off ` +
+	want := regexp.MustCompile(`(?s)` + service + ` is stopping: the guest has not shut down within 120 s; .* until about \d\d:\d\d:\d\d \S+; clusvcadm --force-off ` +
 		service + ` ends the wait.*\.\.\.Success`)
 	out, err := h.Run(ctx, "script", "-qc", "clusvcadm --shutdown "+service, "/dev/null")
 	if err != nil || !want.MatchString(out.Stdout) {

@@ -95,7 +95,7 @@ func testNoBMCFaults(t *testing.T, nodes int) {
 		defer p.spared(t, p.host1, p.guests[0])()
 		boots, cut := p.boots(t), time.Now()
 		must(t, p.host2.PowerOff())
-		const outcome = `is unreachable; vm:.* restarts? at about (\S+): .*only its watchdog can fence it; .*the node is off, run fence_ack_manual`
+		const outcome = `is unreachable; vm:.* restarts? at about (\S+) \S+: .*only its watchdog can fence it; .*the node is off, run fence_ack_manual`
 		awaitCheck(t, p.host1, outcome)
 		announced := regexp.MustCompile(outcome).FindStringSubmatch(try(t, p.host1, "clustat", "--check").Stdout)[1]
 		first := p.awaitFailover(t, cut, boots)
