@@ -119,6 +119,9 @@ func (p preview) Needless(s cluster.Service) bool {
 func (q *request) try() error {
 	p, _ := q.site.feed.now(q.Context())
 	service := q.FormValue("service")
+	if service == "" && q.FormValue("list") != "" {
+		return q.askForSelection("service")
+	}
 	if guests := q.Form["guest"]; len(guests) > 0 {
 		q.notice = "Left out, because the cluster does not manage them: " + cluster.Abbreviate(guests) + "."
 	}

@@ -43,6 +43,11 @@ type column struct {
 	Fenced  bool   // the node is waiting to be fenced
 }
 
+// Condition completes the sentence "This node is".
+func (c column) Condition() string {
+	return cmp.Or(map[string]string{"fencing": "waiting to be fenced", "rgmanager stopped": "online with rgmanager stopped", unknown: "in an unknown state"}[c.Label], c.Label)
+}
+
 // list caches the rendered service list of a large cluster, for all pages that show the same status snapshot.
 type list struct {
 	mu       sync.Mutex

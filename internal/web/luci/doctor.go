@@ -44,15 +44,12 @@ func (q *request) doctor() error {
 	return q.show("doctor", "Doctor", false, p, found)
 }
 
-// forSeveralNodes adapts the texts that were written for one node to the rows that list several.
-func forSeveralNodes(found []cluster.Finding) []cluster.Finding {
-	each := strings.NewReplacer("this node", "each listed node", "This node", "Each listed node")
-	for i, f := range found {
-		if strings.Contains(f.Node, ", ") {
-			found[i].Text, found[i].Action = each.Replace(f.Text), each.Replace(f.Action)
-		}
+// NodesOf returns the short names of the nodes that a merged finding is about.
+func (p picture) NodesOf(f cluster.Finding) (names []string) {
+	for name := range strings.SplitSeq(f.Node, ", ") {
+		names = append(names, p.short(name))
 	}
-	return found
+	return names
 }
 
 // examine runs the doctor's checks on all nodes, as cmand doctor does.
@@ -75,10 +72,10 @@ func (q *request) examine() error {
 		}
 		found = append(found, doctor.Compare(answer.Nodes)...)
 		for _, n := range answer.Silent {
-			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: n.Node, Check: "cmand", Text: "cannot check this node: " + n.Problem})
+			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: n.Node, Check: "cmand", Text: "cannot check the node: " + n.Problem})
 		}
 		facts, _ := c.Facts(ctx) // an error becomes an alarm
-		found = forSeveralNodes(doctor.Merge(doctor.WithAlarms(found, facts)))
+		found = doctor.Merge(doctor.WithAlarms(found, facts))
 		one.mu.Lock()
 		defer one.mu.Unlock()
 		one.examined = examination{time.Now(), found, old}

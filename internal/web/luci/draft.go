@@ -64,6 +64,9 @@ func (q *request) draft() (draft, error) {
 		return draft{base: now.Version, before: now.Text, text: now.Text}, nil
 	case d.base == now.Version:
 		return d, nil
+	case d.activeAs(now):
+		q.session.draft = draft{}
+		return draft{base: now.Version, before: now.Text, text: now.Text}, nil
 	}
 	if err := d.merge(d.before, d.text, now.Text); err != nil {
 		return draft{}, err
@@ -72,6 +75,12 @@ func (q *request) draft() (draft, error) {
 	d.noteMerge()
 	q.session.draft = d
 	return d, nil
+}
+
+// activeAs reports whether a version is the draft itself. That version is active before its push has returned.
+func (d draft) activeAs(now wire.ConfigText) bool {
+	doc, err := conf.Parse("cluster.conf", d.text)
+	return err == nil && bytes.Equal(doc.WithVersion(now.Version), now.Text)
 }
 
 // noteMerge tells the user that the draft has a newer base than the edited text.

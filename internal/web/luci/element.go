@@ -159,10 +159,9 @@ type form struct {
 	Unmanaged   []unmanagedGuest // unmanaged guests, offered as choices when a VM is added
 	Above       string           // path of the parent element
 	Draft       review
-	Seen        string     // see origin.seen
-	Typed       url.Values // the submitted form, if it is shown again
-	Problem     error      // why it is
-	OtherWrong  string     // why the freely named attribute was refused
+	Seen        string // see origin.seen
+	Problem     error  // why the submitted form is shown again
+	Other       field  // the freely named attribute of that form
 }
 
 // element shows the form for editing an existing element or adding a new one.
@@ -175,13 +174,12 @@ func (q *request) showElement(why error) error {
 		return err
 	}
 	root := editor.Root()
-	f := form{At: q.FormValue("at"), New: q.FormValue("new"), In: q.FormValue("in"), Seen: cmp.Or(o.seen, q.open(d, "")), Typed: q.PostForm, Problem: why}
+	f := form{At: q.FormValue("at"), New: q.FormValue("new"), In: q.FormValue("in"), Seen: cmp.Or(o.seen, q.open(d, "")), Problem: why}
 	e, err := find(root, f.At)
 	if err != nil && strings.ContainsAny(f.At, "=,") {
 		return err
 	}
 	wrong, _ := errors.AsType[fieldErrors](why)
-	f.OtherWrong = wrong[strings.TrimSpace(q.PostFormValue("other"))]
 	var attrs []conf.Attr
 	secrets := redactorOf(d.before, d.text, o.text)
 	known := &q.site.agents
@@ -210,16 +208,18 @@ func (q *request) showElement(why error) error {
 	if i := slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == f.Tag }); i >= 0 {
 		f.Meaning = conf.Rules()[i].Meaning
 	}
+	secret := func(key, value string) bool { return isSecret(secrets, f.Tag, key, value) }
+	f.Other = otherField(q.PostForm, wrong, secret)
 	for _, one := range known.fields(q.Context(), root, f.Tag, attrs) {
-		one.Secret = isSecret(secrets, f.Tag, one.Name, one.Value)
+		one.Secret = secret(one.Name, one.Value)
 		if one.Secret {
 			one.Value = ""
 		}
 		if f.New == "" { // in a new element, even a proposed value counts as a change
 			one.Was = one.Value
 		}
-		one.keep(q.PostForm)
 		one.Wrong = wrong[one.Name]
+		one.keep(q.PostForm, secret)
 		switch {
 		case f.Choose && one.Name != "agent" && one.Name != "name":
 		case one.Main || one.Set:
@@ -241,6 +241,16 @@ func (q *request) showElement(why error) error {
 		title = "Add " + displayName(f.New)
 	}
 	return q.show("element", title, false, p, f)
+}
+
+// otherField returns the freely named attribute of a submitted form.
+func otherField(typed url.Values, wrong fieldErrors, secret func(key, value string) bool) field {
+	f := field{Name: strings.TrimSpace(typed.Get("other")), Value: typed.Get("other value")}
+	f.Wrong = wrong[f.Name]
+	if f.Value != "" && secret(f.Name, f.Value) {
+		f.Value, f.Wrong = "", cmp.Or(f.Wrong, retype)
+	}
+	return f
 }
 
 // proposed returns the initial attributes of a new element: the name and agent from the request, and the next

@@ -33,13 +33,22 @@ type field struct {
 	agentKind   conf.Kind // the type in the metadata of a fence agent
 }
 
-// keep fills the field with what the user has submitted, if anything.
-func (f *field) keep(typed url.Values) {
+// retype is shown at a field whose password the page does not send back.
+const retype = "Type this again. A password is never sent back to the browser."
+
+// keep fills the field with what the user has submitted, if anything. `secret` reports whether a value must not be
+// shown.
+func (f *field) keep(typed url.Values, secret func(key, value string) bool) {
 	if !typed.Has("is." + f.Name) {
 		return
 	}
-	f.Value, f.Drop = typed.Get("is."+f.Name), typed.Has("drop."+f.Name)
-	f.Main = f.Main || f.Value != ""
+	value := typed.Get("is." + f.Name)
+	f.Drop, f.Main = typed.Has("drop."+f.Name), f.Main || value != ""
+	if value != "" && (f.Secret || secret(f.Name, value)) {
+		f.Wrong = cmp.Or(f.Wrong, retype)
+		return
+	}
+	f.Value = value
 }
 
 // agents provides the metadata of this host's fence and resource agents.
@@ -212,6 +221,8 @@ func (a *agents) ofFenceAgent(ctx context.Context, agent string, value func(stri
 		switch {
 		case p.Type == "boolean":
 			f.Choices = []string{"1", "0"}
+		case p.Name == "cipher": // the metadata call ipmitool's suite number a string
+			f.agentKind = conf.Number
 		case p.Name != "action": // the metadata do not list all actions there
 			f.agentKind = conf.KindOf(p.Type, p.Options)
 		}

@@ -40,6 +40,7 @@ func (q *request) guests() error {
 	if consoles {
 		wait.Wake(q.site.feed.displaysWanted)
 	}
+	q.notice = selectionNotices[q.FormValue("missing")]
 	var verbs []offer
 	for _, v := range listVerbs {
 		verbs = append(verbs, vmOffer(v))
@@ -54,6 +55,15 @@ func (q *request) guests() error {
 		Consoles bool
 		Order    guestOrder
 	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), verbs, consoles, order})
+}
+
+// selectionNotices has the notice for each kind of checkbox of which an action needs at least one.
+var selectionNotices = map[string]string{"service": "Select at least one managed VM.", "guest": "Select at least one unmanaged guest."}
+
+// askForSelection leads back to the VMs page, which then says what to select.
+func (q *request) askForSelection(kind string) error {
+	q.redirect(link("/vms", "missing", kind))
+	return nil
 }
 
 // guestLines returns the rows of the VMs page, sorted by name.
@@ -111,11 +121,11 @@ func (p picture) guestLines() (lines []guestLine) {
 // that is not running gets autostart="0".
 func (q *request) protect() error {
 	p, _ := q.site.feed.now(q.Context())
+	if len(q.PostForm["guest"]) == 0 {
+		return q.askForSelection("guest")
+	}
 	unmanaged := p.unmanaged(p.Status.ManagedDomains())
 	err := q.edit(func(editor *conf.Editor) error {
-		if len(q.PostForm["guest"]) == 0 {
-			return problem{http.StatusBadRequest, "Select at least one unmanaged guest."}
-		}
 		rm, err := reach(editor.Root(), "rm")
 		if err != nil {
 			return err

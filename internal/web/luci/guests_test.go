@@ -166,7 +166,6 @@ func TestGuestRequestsThatAreRefused(t *testing.T) {
 	refused("Choose the node", "/act", "verb", "migrate", "service", web, "service", "service:a")
 	refused("is not a VM", "/release", "service", "service:a")
 	refused("does not exist", "/release", "service", "vm:none")
-	refused("Select at least one", "/protect")
 	refused("Nothing was changed", "/shutdown", "typed", "alpha")
 	st := sample()
 	st.Quorate = false

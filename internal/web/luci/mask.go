@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"errors"
 	"fmt"
 	"html"
 	"regexp"
@@ -11,8 +12,7 @@ import (
 )
 
 var (
-	// markup splits XML into comments, CDATA sections, instructions, tags and text.
-	markup      = regexp.MustCompile(`(?s)<!--.*?-->|<!\[CDATA\[.*?\]\]>|<\?.*?\?>|<([\w.:-]*)(?:"[^"]*"|'[^']*'|[^<>"'])*>|[^<]+`)
+	// attribute matches what looks like an attribute outside a tag, as in a comment.
 	attribute   = regexp.MustCompile(`([\pL_][\pL\d_.:-]*)(\s*=\s*)("[^"]*"|'[^']*')`)
 	placeholder = regexp.MustCompile(`^(?:["']|<!--)\*\*\*([0-9]+)\*\*\*(?:["']|-->)$`)
 )
@@ -29,16 +29,37 @@ type hidden struct{ place, value string }
 // The places besides the names of attributes.
 const inPassword, inComment = "<password>", "<comment>"
 
-// replaceValues replaces each attribute value in one match of `markup`, also in a comment.
-func replaceValues(text string, replace func(hidden) string) string {
-	tag := markup.FindStringSubmatch(text)[1]
-	return attribute.ReplaceAllStringFunc(text, func(one string) string {
-		a := attribute.FindStringSubmatch(one)
-		h := hidden{a[1], a[3]}
-		if isPassword(tag, a[1]) {
-			h.place = inPassword
+// piece is a part of a configuration's text: a span of conf.Spans, or the text between two spans.
+type piece struct {
+	text         string
+	element, key string // of an attribute's value
+	comment      bool
+}
+
+// pieces splits a well-formed text.
+func pieces(text string) (all []piece) {
+	at := 0
+	for _, s := range conf.Spans(text) {
+		all = append(all, piece{text: text[at:s.From]}, piece{text[s.From:s.To], s.Element, s.Key, s.Key == ""})
+		at = s.To
+	}
+	return append(all, piece{text: text[at:]})
+}
+
+// replaceValues replaces the piece if it is a value, and otherwise each value that it seems to contain.
+func (p piece) replaceValues(replace func(hidden) string) string {
+	value := func(key, quoted string) string {
+		if isPassword(p.element, key) {
+			key = inPassword
 		}
-		return a[1] + a[2] + replace(h)
+		return replace(hidden{key, quoted})
+	}
+	if p.key != "" {
+		return value(p.key, p.text)
+	}
+	return attribute.ReplaceAllStringFunc(p.text, func(one string) string {
+		a := attribute.FindStringSubmatch(one)
+		return a[1] + a[2] + value(a[1], a[3])
 	})
 }
 
@@ -51,8 +72,9 @@ func (m *masker) mask(text string, others ...[]byte) string {
 		}
 		return fmt.Sprintf(format, slices.Index(m.values, h)+1)
 	}
-	return markup.ReplaceAllStringFunc(text, func(part string) string {
-		masked := replaceValues(part, func(h hidden) string {
+	var out strings.Builder
+	for _, p := range pieces(text) {
+		masked := p.replaceValues(func(h hidden) string {
 			value := html.UnescapeString(h.value[1 : len(h.value)-1])
 			password := h.place == inPassword && value != "" || conf.EmbedsSecret(h.place, value)
 			if password || slices.Contains(m.values, h) || strings.Contains(redact(value), conf.Redacted) {
@@ -60,39 +82,55 @@ func (m *masker) mask(text string, others ...[]byte) string {
 			}
 			return h.value
 		})
-		whole := hidden{inComment, part}
-		revealing := redact(masked) != masked || placeholder.MatchString(part) || slices.Contains(m.values, whole)
-		if revealing && strings.HasPrefix(part, "<!--") {
-			return hide(whole, "<!--***%d***-->")
+		all := hidden{inComment, p.text}
+		if p.comment && (redact(masked) != masked || placeholder.MatchString(p.text) || slices.Contains(m.values, all)) {
+			masked = hide(all, "<!--***%d***-->")
 		}
-		return masked
-	})
+		out.WriteString(masked)
+	}
+	return out.String()
 }
 
 // unmask replaces the placeholders in a well-formed text with the secrets that they stand for.
-func (m *masker) unmask(text string) (_ string, wrong error) {
-	restore := func(typed hidden) string {
-		if !strings.Contains(typed.value, conf.Redacted) {
-			return typed.value
-		}
-		n := conf.Atoi(placeholder.ReplaceAllString(typed.value, "$1"))
-		if n < 1 || n > len(m.values) || m.values[n-1].place != typed.place {
-			wrong = fmt.Errorf("%s is not a valid password placeholder here; restore the placeholder or replace all of it with a password", typed.value)
-			return typed.value
-		}
-		return m.values[n-1].value
+func (m *masker) unmask(text string) (string, error) {
+	var out strings.Builder
+	var wrong []error
+	line := 1
+	refuse := func(format string, args ...any) {
+		wrong = append(wrong, fmt.Errorf("cluster.conf:%d: %s", line, fmt.Sprintf(format, args...)))
 	}
-	text = markup.ReplaceAllStringFunc(text, func(part string) string {
-		if placeholder.MatchString(part) && strings.HasPrefix(part, "<!--") {
-			return restore(hidden{inComment, part})
+	restore := func(typed hidden) string {
+		n := conf.Atoi(placeholder.ReplaceAllString(typed.value, "$1"))
+		switch {
+		case !strings.Contains(typed.value, conf.Redacted):
+		case n < 1 || n > len(m.values):
+			refuse("%s is not a valid password placeholder; restore the placeholder or replace all of it with a password", typed.value)
+		case m.values[n-1].place != typed.place:
+			refuse("%s hides a password, and cannot move to %s; check the attribute's name, or type the value", typed.value, typed.place)
+		default:
+			return m.values[n-1].value
 		}
-		restored := replaceValues(part, restore)
-		if markup.FindString(restored) != restored { // a password contains the end of the comment
-			wrong = fmt.Errorf("%s cannot hold its password; remove the placeholder", part)
+		return typed.value
+	}
+	for _, p := range pieces(text) {
+		var restored string
+		if p.comment && placeholder.MatchString(p.text) {
+			restored = restore(hidden{inComment, p.text})
+		} else {
+			restored = p.replaceValues(restore)
+			if p.key == "" && markupEnds(restored) != markupEnds(p.text) {
+				refuse("a placeholder outside a tag cannot hold its password; remove it")
+			}
 		}
-		return restored
-	})
-	return text, wrong
+		out.WriteString(restored)
+		line += strings.Count(p.text, "\n")
+	}
+	return out.String(), errors.Join(wrong...)
+}
+
+// markupEnds counts what can end a comment, a CDATA section or an instruction. A password must not add one.
+func markupEnds(text string) int {
+	return strings.Count(text, "-->") + strings.Count(text, "]]>") + strings.Count(text, "?>")
 }
 
 // redactor replaces the secrets in a text with conf.Redacted.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -27,7 +28,7 @@ var pageFiles embed.FS
 // pages holds the templates of all pages.
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "left": left, "word": displayName, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
-	"once": rand.Text, "zoned": zoned, "fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
+	"once": rand.Text, "whole": whole, "sentences": alarm.Sentences, "fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
 }).ParseFS(pageFiles, "pages/*.html"))
 
 // request is an HTTP request of a logged-in user.
@@ -238,11 +239,22 @@ func clock(t time.Time) string {
 	return t.Format(time.DateTime + " MST")
 }
 
-var bareTime = regexp.MustCompile(`(\s\d\d:\d\d:\d\d)([,.;)]|\s[a-z(]|$)`)
+// hyphenated matches a word that a browser would break at a hyphen.
+var hyphenated = regexp.MustCompile(`\S*\w-\w\S*`)
 
-// zoned adds this host's time zone to the times in a text that was written for a terminal.
-func zoned(text string) string {
-	return bareTime.ReplaceAllString(text, "$1 "+time.Now().Format("MST")+"$2")
+// longWord is the length from which a word may not fit on a phone.
+const longWord = 28
+
+// whole escapes a text, and marks its hyphenated words so that they stay on one line. A host name that is wider
+// than the line breaks before its DNS domain.
+func whole(value any) template.HTML {
+	const open, end = `<span class="whole">`, "</span>"
+	return template.HTML(hyphenated.ReplaceAllStringFunc(template.HTMLEscapeString(fmt.Sprint(value)), func(word string) string {
+		if host, domain, _ := strings.Cut(word, "."); len(word) >= longWord && domain != "" {
+			word = open + host + end + open + "." + domain + end
+		}
+		return open + word + end
+	}))
 }
 
 // count formats a number with a noun in the singular or plural.

@@ -1,8 +1,10 @@
 package luci
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/model/conf"
@@ -28,6 +30,7 @@ func (q *request) ignored(text []byte, path string, keys []string) (fieldErrors,
 		return nil, err
 	}
 	config, faults := doc.Config()
+	blocking := faults.Blocking()
 	faults = slices.DeleteFunc(faults, func(f conf.Fault) bool { return !f.Ignored })
 	for _, f := range (resource.Reader{Agents: q.site.agents.resources(q.Context()), Strict: true}).Read(root).Faults {
 		if f.Invalid {
@@ -39,12 +42,29 @@ func (q *request) ignored(text []byte, path string, keys []string) (fieldErrors,
 			faults = append(faults, doc.Fault(conf.Warning, e, f.Name, why))
 		}
 	}
+	// The fault of a duplicate name is at the later element, which need not be the edited one.
+	parent, _ := find(root, path[:max(0, strings.LastIndex(path, "/"))])
+	twins := slices.DeleteFunc(parent.All(e.Name()), func(o conf.Element) bool { return o == e || identity(o) != identity(e) })
 	wrong := fieldErrors{}
 	for _, key := range keys {
-		at := doc.Fault(conf.Warning, e, key, "").Position()
-		if i := slices.IndexFunc(faults, func(f conf.Fault) bool { return f.Position() == at }); i >= 0 {
-			wrong[key] = config.Secrets.Redact(faults[i].Message)
+		f, found := faultAt(doc, faults, key, e)
+		if !found && len(twins) > 0 && slices.Contains(identityKeys, key) {
+			f, found = faultAt(doc, slices.Concat(faults, blocking), key, append(twins, e)...)
+		}
+		if found {
+			wrong[key] = config.Secrets.Redact(cmp.Or(f.Problem, f.Message))
 		}
 	}
 	return wrong, nil
+}
+
+// faultAt returns the first fault at an attribute of one of the elements.
+func faultAt(doc *conf.Document, faults conf.Faults, key string, elements ...conf.Element) (conf.Fault, bool) {
+	for _, e := range elements {
+		at := doc.Fault(conf.Warning, e, key, "").Position()
+		if i := slices.IndexFunc(faults, func(f conf.Fault) bool { return f.Position() == at }); i >= 0 {
+			return faults[i], true
+		}
+	}
+	return conf.Fault{}, false
 }

@@ -248,11 +248,6 @@ func (q *request) fencing() error {
 // At formats a Unix time in milliseconds, such as the end of a fence attempt.
 func (p picture) At(ms int64) string { return clock(time.UnixMilli(ms)) }
 
-// Took formats the duration of a history entry.
-func (p picture) Took(e cluster.Entry) string {
-	return (time.Duration(max(0, e.Ended-e.Began)) * time.Millisecond).Round(100 * time.Millisecond).String()
-}
-
 // LastResponse returns the time of cmand's last response.
 func (p picture) LastResponse() time.Time { return p.received }
 

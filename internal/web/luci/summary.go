@@ -31,7 +31,7 @@ func (v *view) summarize() {
 		s.Lead = new(v.Banners[lead])
 		v.Banners = slices.Delete(v.Banners, lead, lead+1)
 	}
-	if !v.responds || !v.Status.Quorate || v.Planned() {
+	if !v.responds || !v.Status.Quorate || v.Planned() || v.ServicesUnknown() {
 		return
 	}
 	unsettled := func(s cluster.Service) bool { return !slices.Contains(settledStates, s.State) }
@@ -54,8 +54,26 @@ func (p picture) counts() string {
 			started++
 		}
 	}
-	return fmt.Sprintf("%d of %s online, %d of %s started, %s running.",
-		online, count(len(columns), "node"), started, count(len(p.Status.Services), "service"), count(p.runningGuests(), "guest"))
+	text := fmt.Sprintf("%d of %s online", online, count(len(columns), "node"))
+	if n := len(p.mayStillRun()); n > 0 {
+		return fmt.Sprintf("%s. The state of %d of %s is unknown until fencing ends.", text, n, count(len(p.Status.Services), "service"))
+	}
+	return fmt.Sprintf("%s, %d of %s started, %s running.", text, started, count(len(p.Status.Services), "service"), count(p.runningGuests(), "guest"))
+}
+
+// mayStillRun returns the services whose node has yet to be fenced.
+func (p picture) mayStillRun() (names []string) {
+	for _, s := range p.Status.Services {
+		if p.waitsFor(s) != "" {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// ServicesUnknown reports whether the status may lack services. A cmand that has not joined yet lists none.
+func (p picture) ServicesUnknown() bool {
+	return p.Blind || len(p.Status.Services) == 0 && p.Status.Manager.ServiceRefusal != cluster.Success
 }
 
 // runningGuests counts the running guests of all members, managed or not.
@@ -98,13 +116,22 @@ func (p picture) Assumptions() (all []assumption) {
 	return all
 }
 
+// short removes the DNS domain that all nodes share from the end of a name.
+func (p picture) short(name string) string {
+	var names []string
+	for _, m := range p.Status.Members {
+		if !m.QuorumDevice {
+			names = append(names, m.Name)
+		}
+	}
+	return strings.TrimSuffix(name, commonEnd(names))
+}
+
 // shortNames lists the first few nodes, without the DNS domain that all nodes share.
 func (p picture) shortNames(nodes []string) string {
 	nodes = slices.Clone(nodes)
-	for _, c := range p.columns() {
-		if i := slices.Index(nodes, c.Name); i >= 0 {
-			nodes[i] = c.Short
-		}
+	for i, name := range nodes {
+		nodes[i] = p.short(name)
 	}
 	return cluster.Abbreviate(nodes)
 }
@@ -112,7 +139,13 @@ func (p picture) shortNames(nodes []string) string {
 // ProtectionSummary returns the verdict of the protection report, with the limits of what that report examines.
 func (p picture) ProtectionSummary() string {
 	r := p.Protection
+	if !p.Status.Quorate || p.ServicesUnknown() {
+		return "The protection is unknown until this node has quorum."
+	}
 	text := r.Summary()
+	if lost := p.mayStillRun(); len(lost) > 0 && r.Services+len(r.Defects) == 0 {
+		text = "The protection of " + cluster.Abbreviate(lost) + " is unknown until fencing ends."
+	}
 	if len(r.Risks) > 0 { // the report's total includes the services that are still starting
 		text = "At risk if a node fails: " + cluster.Abbreviate(r.Unprotected()) + "."
 	}

@@ -255,10 +255,3 @@ func TestCancelPrecedesTheProgress(t *testing.T) {
 		t.Errorf("the progress can move the button: %s", got)
 	}
 }
-
-func TestFindingOfSeveralNodes(t *testing.T) {
-	found := forSeveralNodes([]cluster.Finding{{Node: "a, b", Text: "this node has no watchdog"}, {Node: "a", Text: "this node is slow"}})
-	if found[0].Text != "each listed node has no watchdog" || found[1].Text != "this node is slow" {
-		t.Errorf("the findings are %+v", found)
-	}
-}

@@ -42,4 +42,8 @@ update = async () => {
 
 const closeMenu = () => document.getElementById("more")?.removeAttribute("open");
 addEventListener("click", event => { if (!event.target.closest("#more")) closeMenu(); });
-addEventListener("keydown", event => { if (event.key === "Escape") closeMenu(); });
+addEventListener("keydown", event => {
+  if (event.key !== "Escape") return;
+  document.querySelector("#more:focus-within > summary")?.focus(); // a hidden item would drop the focus
+  closeMenu();
+});
