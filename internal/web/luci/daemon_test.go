@@ -42,7 +42,7 @@ func TestDrainOnARealDaemon(t *testing.T) {
 	if want := "A return move is pending: will move back when " + owner + " is undrained."; !strings.Contains(text, want) {
 		t.Errorf("the page lacks %q:\n%s", want, text)
 	}
-	if _, text = b.get("/history"); !strings.Contains(text, "(luci:127.0.0.1)@node1") {
+	if _, text = b.get("/history"); !strings.Contains(text, "(luci:127.0.0.1) on node1") {
 		t.Errorf("the history does not say who asked:\n%s", text)
 	}
 	for _, verb := range []string{"lock", "undrain&node=" + owner, "disable&service=vm:a"} {
