@@ -66,6 +66,18 @@ func TestLargeGuest(t *testing.T) {
 		h.OnPowerOff(func(context.Context, string, error) { t.Error("the exit counts as a forced power-off") })
 		outlast(t, func() error { return h.Stop(t.Context(), svc) }, func() { d.set("web", 5, 1, false) })
 	})
+	t.Run("libvirtd is slow during the exit", func(t *testing.T) {
+		t.Parallel()
+		w := newWorld(t)
+		d := w.libvirtd(t, "source")
+		d.put("web", true)
+		d.set("web", 4, 1, true) // in shutdown
+		h, svc := largeGuest(t, d), vm("web")
+		svc.VM.StopTimeout = time.Second
+		h.OnPowerOff(func(context.Context, string, error) { t.Error("the exit counts as a forced power-off") })
+		w.onceAt("source: get state", 3, hangs)
+		outlast(t, func() error { return h.Stop(t.Context(), svc) }, func() { d.set("web", 5, 1, false); w.goOn() })
+	})
 	t.Run("a guest that ignores the request", func(t *testing.T) {
 		t.Parallel()
 		d := newWorld(t).libvirtd(t, "source")

@@ -66,7 +66,9 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 			return err
 		}
 	case acceptsShutdown(m):
-		if err = h.shutdown(ctx, c, svc.Name, timeout-time.Since(began)); err == nil || !isUnanswered(err) && h.awaitExit(ctx, c, svc.Name) {
+		// libvirtd can be slow while a large QEMU exits, so its last answer counts.
+		err = h.shutdown(ctx, c, &m, svc.Name, timeout-time.Since(began))
+		if err == nil || (m.State == "in shutdown" || !isUnanswered(err)) && h.awaitExit(ctx, c, svc.Name) {
 			return nil
 		}
 	default:
@@ -135,8 +137,8 @@ func acceptsShutdown(m cluster.VM) bool {
 }
 
 // shutdown asks the guest to power off. It waits until the VM has stopped, has entered a state in which it
-// cannot shut down, or limit expires.
-func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Duration) error {
+// cannot shut down, or limit expires. It stores libvirtd's latest answer in `last`.
+func (h *Host) shutdown(ctx context.Context, c *conn, last *cluster.VM, name string, limit time.Duration) error {
 	ctx, cancel := withShutdownLimit(ctx, c, name, limit)
 	defer cancel()
 	h.shutdowns.update(name, func(end *runEnd) { end.requested = true })
@@ -158,6 +160,9 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 		}
 		m, _, err := h.lookup(ctx, c, name)
 		suspended.Store(m.Suspended())
+		if err == nil {
+			*last = m
+		}
 		switch {
 		case err != nil:
 			return false, unanswered{err}
