@@ -33,24 +33,20 @@ const (
 // meter computes the sizes of this node and its services from libvirt, XML files and VM records.
 type meter struct {
 	Sizer
-	unmanaged atomic.Pointer[[]cluster.Guest] // VMs outside cluster.conf, at the last successful listing
-	readers   atomic.Int32
+	readers atomic.Int32
 }
 
 // measure returns the sizes of this node and of the services that the given predicate selects. It returns
-// within measureTimeout, and omits the sizes that it could not read.
+// within measureTimeout, and omits the sizes that it could not read. Without libvirt's list of guests, it returns nothing.
 func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(service string) bool) rgmanager.Measurement {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
-	r := rgmanager.Measurement{Host: &rgmanager.HostSize{Size: m.HostSize()}, Sizes: map[string]cluster.Size{}}
 	list, err := m.Guests(ctx)
 	// The error is not logged, because the status checks report that libvirt is down.
 	if err != nil {
-		if last := m.unmanaged.Load(); last != nil {
-			r.Host.Unmanaged = *last
-		}
-		return r
+		return rgmanager.Measurement{}
 	}
+	r := rgmanager.Measurement{Host: &rgmanager.HostSize{Size: m.HostSize()}, Sizes: map[string]cluster.Size{}}
 	guests, managed := map[string]cluster.Guest{}, map[string]bool{}
 	for _, g := range list {
 		guests[g.Name] = g
@@ -76,7 +72,6 @@ func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(serv
 	unmanaged := slices.DeleteFunc(list, func(g cluster.Guest) bool { return managed[g.Name] })
 	slices.SortFunc(unmanaged, func(a, b cluster.Guest) int { return strings.Compare(a.Name, b.Name) })
 	r.Host.Unmanaged = unmanaged
-	m.unmanaged.Store(&unmanaged)
 	return r
 }
 
@@ -153,10 +148,14 @@ func (d *Daemon) reportSizes(ctx context.Context) (done bool) {
 		return false
 	}
 	r := d.executor.meter.measure(ctx, d.executor.keeper(c), func(name string) bool { return wanted[name] })
+	size := d.executor.meter.HostSize()
 	d.runOnLoop(ctx, func() []local.Effect {
 		m := d.core.Manager()
 		if done = accepts(m) && m.Conf().Version == c.Version; !done {
 			return nil
+		}
+		if n := m.Nodes[d.self]; r.Host == nil && n != nil { // the guests that libvirt does not list may still run
+			r.Host = &rgmanager.HostSize{Size: size, Unmanaged: n.Size.Unmanaged}
 		}
 		if news := m.News(d.self, r); !news.IsZero() {
 			return d.core.Multicast(time.Now(), rgmanager.Measured{Node: d.self, Measurement: news})

@@ -154,7 +154,7 @@ func TestDeathOfCmandDuringAReleaseLeavesNothingFrozen(t *testing.T) {
 	})
 }
 
-// The guard refuses a second copy until the node that ran the guest has been fenced.
+// The guard refuses a second copy until the node that ran the guest has been fenced. Its libvirt lists no guests meanwhile.
 func TestGuardProtectsARemovedVM(t *testing.T) {
 	releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, _ *releaseHooks) {
 		ask := func(on cluster.NodeID, refusal string) {
@@ -211,6 +211,9 @@ func TestRefusedReleaseChangesNothing(t *testing.T) {
 func TestReleaseDuringARollingUpgrade(t *testing.T) {
 	bubbleWith(t, 3, 2, func(id cluster.NodeID, o *daemon.Options) {
 		o.Persister = persistFunc(func() (bool, error) { return true, nil })
+		o.Validate = func(_ context.Context, next, active *conf.Document, _ *cluster.Status, forecast []cluster.Impact, _ bool) (_, effects conf.Faults) {
+			return nil, next.Beside(active, conf.Consequences(conf.Diff(active, next), forecast))
+		}
 		if id == 3 {
 			o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: rgmanager.OldestProtocol}
 		}
