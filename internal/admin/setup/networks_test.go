@@ -17,7 +17,7 @@ func TestParseNetworks(t *testing.T) {
 		"4: eth2    inet 198.51.100.211/25 scope global dynamic eth2\\       valid_lft 300sec\n"
 	links := netlink.Links{{Name: "eth0", Up: true, Carrier: true}, {Name: "eth1", Up: true, Carrier: true}, {Name: "eth2", Up: true, Carrier: true}}
 	own := netip.MustParseAddr("192.0.2.11")
-	const want = "[{203.0.113.11/24 both links would use eth0 false} {198.51.100.11/25  false} {198.51.100.211/25 198.51.100.211 is a dynamic address false}]"
+	const want = "[{203.0.113.11/24 both links would use eth0 false false} {198.51.100.11/25  false false} {198.51.100.211/25 198.51.100.211 is a dynamic address false false}]"
 	if got := fmt.Sprint(parseNetworks(list, links, own)); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}

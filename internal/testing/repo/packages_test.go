@@ -121,7 +121,7 @@ func TestDebianPackage(t *testing.T) {
 			done
 			kill %1 %2
 END`, `^403\n303\n$`, ``, ``},
-		{"cman enables cmand", `systemctl enable cman; systemctl is-enabled cmand; systemctl disable rgmanager; systemctl is-enabled cmand; [ $? = 1 ]`,
+		{"cman enables cmand", `systemctl enable cman; systemctl is-enabled cmand; systemctl disable rgmanager; systemctl is-enabled cmand && systemctl disable cman; systemctl is-enabled cmand; [ $? = 1 ]`,
 			`\nenabled\n(.|\n)*\ndisabled\n$`, ``, ``},
 		{"the logs are rotated", `echo old >/var/log/cluster/corosync.log; logrotate -f /etc/logrotate.d/cmand; cat /var/log/cluster/corosync.log.1`, `^old\n$`, ``, ``},
 		{"needrestart spares cmand", `perl -e 'do "/etc/needrestart/conf.d/fangnetz.conf"; for $re (keys %{$nrconf{override_rc}}) {
