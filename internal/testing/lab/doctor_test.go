@@ -125,7 +125,7 @@ func (s *story) doctorFindsFaults(t *testing.T) {
 		{"warning", h.ClusterName(), "services", "corosync.service is enabled", "systemctl disable corosync"},
 		{"warning", h.ClusterName(), "watchdog", "RuntimeWatchdogSec=30", ""},
 		{"warning", h.ClusterName(), "modes", "mode 0666", ""},
-		{"error", s.host1.ClusterName(), "ssh", "cannot migrate from this node to " + h.ClusterName(), "ssh-copy-id"},
+		{"error", s.host1.ClusterName(), "ssh", "cannot migrate from the node to " + h.ClusterName(), "ssh-copy-id"},
 		{"error", "", "address", s.host1.ClusterName() + " resolves to different addresses", "/etc/hosts"},
 	})
 }
