@@ -22,7 +22,7 @@ const managerUnit = "rgmanager.service"
 // manager keeps the state of `service rgmanager` and of `chkconfig rgmanager`.
 type manager struct {
 	file    string // has the state since this boot's first cmand
-	stamp   string // exists if the unit has been enabled along with cmand, which release 0.12 did not do
+	stamp   string // exists once the unit is enabled along with cmand, which release 0.12 did not do
 	enabled string // has the links of systemd's enabled units
 }
 
@@ -58,11 +58,14 @@ func (m manager) startsAtBoot(unit string) bool { return exists(filepath.Join(m.
 func (m manager) begin() (stopped bool) {
 	stopped = m.stopped()
 	m.store(stopped)
-	if target, err := os.Readlink(filepath.Join(m.enabled, unit)); err == nil && !exists(m.stamp) {
+	if exists(m.stamp) {
+		return stopped
+	}
+	if target, err := os.Readlink(filepath.Join(m.enabled, unit)); err == nil {
 		os.Symlink(filepath.Join(filepath.Dir(target), managerUnit), filepath.Join(m.enabled, managerUnit))
-		if m.startsAtBoot(managerUnit) {
-			atomicfile.Replace(m.stamp, []byte(managerStarted), 0o644)
-		}
+	}
+	if m.startsAtBoot(managerUnit) || !m.startsAtBoot(unit) { // a later `systemctl enable cmand` enables both
+		atomicfile.Replace(m.stamp, []byte(managerStarted), 0o644)
 	}
 	return stopped
 }

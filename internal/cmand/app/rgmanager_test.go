@@ -25,6 +25,8 @@ func TestManagerAtBoot(t *testing.T) {
 	do(os.Mkdir(m.enabled, 0o755), os.WriteFile(filepath.Join(dir, unit), nil, 0o644), os.WriteFile(filepath.Join(dir, managerUnit), nil, 0o644))
 	want("nothing is enabled", false)
 	do(os.Remove(m.file), os.Symlink(filepath.Join(dir, unit), filepath.Join(m.enabled, unit)))
+	want("cmand was enabled after its first start, and then came chkconfig rgmanager off", true)
+	do(os.Remove(m.file), os.Remove(m.stamp))
 	want("release 0.12 has enabled cmand", false)
 	do(m.store(true))
 	want("a restart after a stop", true)
