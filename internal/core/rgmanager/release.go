@@ -32,6 +32,8 @@ func (m *Manager) release(s *service) {
 	if s.Owner != 0 {
 		m.note(s.Owner, "notice", "%s removed from the config, but I am not stopping it.", s.name)
 		m.addHistory(cluster.Entry{Service: s.name, What: cluster.EntryRemove, From: s.Owner, To: s.Owner}, reason.New(whyReleasedVM))
+	} else {
+		m.note(0, "notice", "%s was removed from the config", s.name)
 	}
 	for _, id := range s.MayRun {
 		if id == s.Owner || id == s.UnmanagedOn || s.State == cluster.Failed || !m.node(id).hasReported() {
