@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
@@ -59,13 +60,14 @@ func TestAddedBesideAnAbsentHost(t *testing.T) {
 		add(t, there)
 		wantFailure(t, p.host1, "clusvcadm -e vm:there")
 		wantFailure(t, p.host1, "virsh start there", "may be running on "+absent.ClusterName())
-		awaitCheck(t, p.host2, waits)
+		awaitCheck(t, p.host2, absent.ClusterName()+" answers, and may be running")
 		p.wantCopies(t, there.name, 1)
 		p.bringUp(t, absent)
 	})
 	p.step(t, "the VM starts when the BMC reports the host off", func(t *testing.T) {
 		p.place(t, p.host1, there)
 		p.stopCluster(t, absent)
+		absent.Signal(syscall.SIGKILL, Named("sshd")) // it cannot say which guests it runs
 		add(t, late)
 		awaitCheck(t, p.host2, waits)
 		p.wantCopies(t, late.name, 0)
