@@ -84,6 +84,7 @@ func TestAcknowledgementAsksAProvenBMC(t *testing.T) {
 			o.Pass(20 * time.Second)
 			power.state.Store(c.state)
 			err := o.Node(2).AckFence(t.Context(), "node3")
+			o.Pass(time.Second) // node 1 can get the message after node 2 has replied
 			st, statusErr := o.Node(1).Status(t.Context())
 			refused := err != nil && strings.Contains(err.Error(), "the BMC of node3 reports it on")
 			if refused != c.refused || refused != (err != nil) || st.AwaitsFencing(3) != c.refused {
