@@ -154,13 +154,11 @@ func (c editedCluster) copyLacksGuest(t *testing.T) {
 	shell(t, c.host2, "virsh start web && ccs --addvm web --activate")
 	awaitStarted(t, c.host1, "vm:web")
 	eventually(t, time.Minute, "web counts", counts(t, c.host2, "web"))
-	wantExit(t, c.host1, "ccs -f /root/copy -h localhost --sync --activate", 1, "vm:web added", "ccs_tool update --force")
-	c.wantActive(t, `"web"`, `!"mine"`)
-	eventually(t, time.Minute, "web still counts", counts(t, c.host2, "web"))
-
-	wantExit(t, c.host1, "ccs_tool update --force /root/copy", 0)
+	wantExit(t, c.host1, "ccs -f /root/copy -h localhost --sync --activate", 0, "undone an earlier change: vm:web added", "left running")
 	c.wantActive(t, `!"web"`, `"mine"`)
-	awaitScript(t, c.host2, "! virsh domid web | grep [0-9]")
+	awaitCheck(t, c.host1, "web would not fail over")
+	eventually(t, time.Minute, "web still counts", counts(t, c.host2, "web"))
+	run(t, c.host2, "virsh", "destroy", "web")
 }
 
 func (c editedCluster) editWithoutCmand(t *testing.T) {
@@ -185,7 +183,17 @@ func (c editedCluster) copyLacks(t *testing.T, a activation, kind, prefix, attri
 		awaitStarted(t, c.host1, prefix+name)
 	}
 	exit, output := a.do(t, c.host1, "/root/copy", base)
-	checkResult(t, a.name, exit, output, 1, prefix+name+" added", "ccs_tool update --force")
+	cause := prefix + name + " added"
+	switch {
+	case a.name == "api":
+	case kind == "service":
+		cause = "It would stop " + prefix + name
+	default: // it stops nothing
+		checkResult(t, a.name, exit, output, 0, "has undone an earlier change", cause)
+		c.wantActive(t, `!"`+name+`"`, "own-"+name)
+		return
+	}
+	checkResult(t, a.name, exit, output, 1, cause, "ccs_tool update --force")
 	c.wantActive(t, `"`+name+`"`, "!own-"+name)
 }
 
@@ -256,7 +264,7 @@ func TestEditingHabits(t *testing.T) {
 			wantExit(t, c.host1, generate(""), 0, "undone an earlier change", "post_join_delay 120 -> "+value)
 			wantExit(t, c.host1, generate(`s|</rm>|<service name="`+name+`"/>&|`), 0, "!undone")
 			awaitStarted(t, c.host1, "service:"+name)
-			wantExit(t, c.host1, generate(""), 1, "would undo", "service:"+name+" added") // a colleague's stale copy looks the same
+			wantExit(t, c.host1, generate(""), 1, "It would stop service:"+name, "service:"+name+" removed") // a colleague's stale copy looks the same
 			awaitStarted(t, c.host1, "service:"+name)
 			wantExit(t, c.host1, "clusvcadm -d "+name+"; "+generate(""), 0, "service:"+name)
 			c.wantActive(t, `post_join_delay="120"`, "!"+name)
