@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // Protection predicts what the failure of each node would do to the started services.
@@ -158,7 +157,7 @@ type LaterMove struct {
 
 // When says when the move begins.
 func (l LaterMove) When() string {
-	return "at about " + time.Unix(l.At, 0).Format("15:04:05 MST") + ", when failback_delay ends"
+	return "at about " + Clock(l.At) + ", when failback_delay ends"
 }
 
 // String words the move like a step of a dry run.
