@@ -1,5 +1,5 @@
 # Prometheus alert rules for the metrics of luci(8). Copy this file next to prometheus.yml and list
-# it in rule_files. docs/monitoring.md lists the alarm behind each alert.
+# it in rule_files. docs/alarms.md lists the alarm behind each alert.
 groups:
   - name: fangnetz
     rules:

@@ -129,9 +129,9 @@ func TestRetiringTheSecondNodeGivesTheRecommendedSingleNode(t *testing.T) {
 	}
 }
 
-// The tutorial, the example file and ccs(8) show what --setup writes for their nodes.
+// The configuration guide, the example file and ccs(8) show what --setup writes for their nodes.
 func TestDocumentsShowTheRecommendedConfiguration(t *testing.T) {
-	for _, file := range []string{"docs/install.md", "contrib/etc/cluster.conf.example", "man/ccs.8"} {
+	for _, file := range []string{"docs/configure.md", "contrib/etc/cluster.conf.example", "man/ccs.8"} {
 		page, err := os.ReadFile("../../../" + file)
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 )
 
 func TestEveryAlarm(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/monitoring.md")
+	guide, err := os.ReadFile("../../../docs/alarms.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestEveryAlarm(t *testing.T) {
 			delay = fmt.Sprint(a.Delay.Seconds(), " s")
 		}
 		if row := fmt.Sprintf("\n| `%s` | %v, %s | ", a.Code, a.Severity, delay); !strings.Contains(string(guide), row) {
-			t.Errorf("the monitoring guide lacks the row %s", row)
+			t.Errorf("docs/alarms.md lacks the row %s", row)
 		}
 		if a.Subject == "" || a.Action == "" {
 			t.Errorf("the alarm is incomplete: %+v", a)

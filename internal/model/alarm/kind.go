@@ -8,7 +8,7 @@ import (
 // Code names a kind of alarm. A released code keeps its meaning.
 type Code string
 
-// The codes. docs/monitoring.md has a row for each.
+// The codes. docs/alarms.md has a row for each.
 const (
 	CmandDown       Code = "cmand_down"
 	NoMessages      Code = "no_messages"

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The configurations follow "Guest clusters" in docs/fencing.md.
+// The configurations follow "Guest clusters" in cluster-fencing(5).
 const (
 	fenceVirtConf = `fence_virtd { listener = "multicast"; backend = "libvirt"; }
 listeners { multicast { interface = "eth0"; address = "225.0.1.%d"; key_file = "/etc/cluster/fence_xvm.key"; } }

@@ -59,14 +59,14 @@ func TestBuildInAnotherUsersClone(t *testing.T) {
 	stops("mkdir .git; make", "git cannot identify the source")
 }
 
-// The README's trial must work without a C compiler, and so without the libraries that only root can install.
+// The trial in docs/try.md must work without a C compiler, and so without the libraries that only root can install.
 func TestSimulatorTrial(t *testing.T) {
 	prereq.Long(t)
-	readme, err := os.ReadFile("README.md")
+	guide, err := os.ReadFile("docs/try.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	trial := regexp.MustCompile(`(?m)^.*go run ./cmd/cmand simulate.*$`).Find(readme)
+	trial := regexp.MustCompile(`(?m)^.*go run ./cmd/cmand simulate.*$`).Find(guide)
 	out := mustRun(t, "sh", "-c", "echo down node1 | CC=false "+string(trial))
 	if _, after, _ := strings.Cut(out, "fence node1 success"); !strings.Contains(after, "start vm:db on node2") {
 		t.Errorf("the trial shows no failover:\n%s", out)

@@ -142,13 +142,16 @@ func (p *Schedule) addStrikes(strikes []strike) {
 	}
 }
 
-// failuresPage is docs/failures.md.
-var failuresPage = sync.OnceValue(func() string {
-	page, err := os.ReadFile("../../../docs/failures.md")
-	if err != nil {
-		panic(err)
+// failuresPage is docs/failures.md, followed by docs/rare-failures.md.
+var failuresPage = sync.OnceValue(func() (text string) {
+	for _, name := range []string{"failures.md", "rare-failures.md"} {
+		page, err := os.ReadFile("../../../docs/" + name)
+		if err != nil {
+			panic(err)
+		}
+		text += string(page)
 	}
-	return string(page)
+	return text
 })
 
 // lossRows returns the cells for a pair and for three nodes, by the bold words of each row in the first table.

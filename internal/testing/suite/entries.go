@@ -147,7 +147,7 @@ func fuzzEntry(f goFunc) entry {
 const (
 	labDir    = "internal/testing/lab"
 	documents = labDir + "/vmtest/"
-	tutorial  = "docs/install.md " + documents + "after.md"
+	tutorial  = "-hosts=3 docs/install.md " + documents + "after.md"
 	trial     = "docs/try.md " + documents + "aftertry.md"
 )
 
