@@ -1,8 +1,10 @@
 package fence
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"os"
@@ -18,15 +20,16 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// ipmiWrapper takes the place of ipmitool, and replaces "-P PASSWORD" with "-E". Its parameters are the quoted password
-// and program. It sets the variable itself, because sudo clears the environment.
+// ipmiWrapper takes the place of ipmitool, and replaces "-P PASSWORD" with "-E". Its parameters are the quoted password,
+// Kg key and program. It sets the variables itself, because sudo clears the environment.
 const ipmiWrapper = `#!/bin/sh
 skip=
 for arg; do
 	shift
 	if [ -n "$skip" ]; then skip=; elif [ "$arg" = -P ]; then skip=1; set -- "$@" -E; else set -- "$@" "$arg"; fi
 done
-export IPMITOOL_PASSWORD=%s
+export IPMITOOL_PASSWORD=%s IPMI_KGKEY=%s
+[ -z "$IPMI_KGKEY" ] || set -- -K "$@"
 exec %s "$@"
 `
 
@@ -72,14 +75,31 @@ func (f *Fencer) withoutIPMIPassword(ctx context.Context, l line) (_ line, relea
 		return l, unchanged
 	}
 	file, path := os.NewFile(uintptr(fd), "ipmitool"), fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), fd)
-	_, err = fmt.Fprintf(file, ipmiWrapper, ssh.Quote(password), ssh.Quote(l.helperPath("ipmitool")))
+	key := l.kgKey()
+	_, err = fmt.Fprintf(file, ipmiWrapper, ssh.Quote(password), ssh.Quote(key), ssh.Quote(l.helperPath("ipmitool")))
 	if err != nil || !f.wrapperWorks(ctx, l, path) {
 		file.Close()
 		return l, unchanged
 	}
-	l.attrs = slices.DeleteFunc(slices.Clone(l.attrs), func(a conf.Attr) bool { return strings.HasPrefix(a.Key, "passw") })
+	l.attrs = slices.DeleteFunc(slices.Clone(l.attrs), func(a conf.Attr) bool {
+		return strings.HasPrefix(a.Key, "passw") || key != "" && strings.ReplaceAll(a.Key, "-", "_") == "hexadecimal_kg"
+	})
 	l.attrs = append(l.attrs, conf.Attr{Key: "ipmitool_path", Value: path})
 	return l, func() { file.Close() }
+}
+
+// kgSize is the length of IPMI's Kg key in bytes. ipmitool pads a shorter key with NULs.
+const kgSize = 20
+
+// kgKey returns the bytes of hexadecimal_kg. It returns "" if ipmitool would refuse the key, or if a NUL keeps it out of
+// the environment.
+func (l line) kgKey() string {
+	key, err := hex.DecodeString(l.verbatim("hexadecimal_kg"))
+	unpadded := bytes.TrimRight(key, "\x00")
+	if err != nil || len(key) > kgSize || slices.Contains(unpadded, 0) {
+		return ""
+	}
+	return string(unpadded)
 }
 
 // wrapperWorks reports whether the password reaches ipmitool when the wrapper is run as the agent runs it. A site's
@@ -92,7 +112,7 @@ func (f *Fencer) wrapperWorks(ctx context.Context, l line, wrapper string) bool 
 	}
 	out := proc.Head(4 << 10)
 	err := f.execute(ctx, "/bin/sh", []string{"-c", wrapper + " -E -V 2>&1"}, "", nil, out)
-	return err == nil && strings.Contains(out.Raw(), " version ") && !strings.Contains(out.Raw(), "Unable to read password")
+	return err == nil && strings.Contains(out.Raw(), " version ") && !strings.Contains(out.Raw(), "Unable to read ")
 }
 
 // helperPath returns the path under which the agent runs a helper program.

@@ -75,3 +75,20 @@ func TestRealIPMIPasswordKeepsItsCharacters(t *testing.T) {
 		t.Errorf("ipmitool gets %q, %v; want %q", got, err, password)
 	}
 }
+
+func TestRealIPMIKeyIsNoArgument(t *testing.T) {
+	need(t, "ipmi_sim", "ipmitool", "fence_ipmilan")
+	dir := t.TempDir()
+	program := filepath.Join(dir, "ipmitool")
+	if err := os.WriteFile(program, []byte("#!/bin/sh\necho \"$*\" >$0.got; exec /usr/bin/ipmitool \"$@\"\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for key, hidden := range map[string]bool{"270A245C01817f88ff20220a0000": true, "410042": false} {
+		port := startBMCWithKey(t, t.TempDir(), key)
+		input := fmt.Sprintf("action=status\nip=127.0.0.1\nipport=%d\nusername=fence\npassword=redhat\nlanplus=1\ncipher=3\nipmitool_path=%s\nhexadecimal_kg=%s\n", port, program, key)
+		err := (&fence.Fencer{}).RunAgent(t.Context(), "fence_ipmilan", input, io.Discard)
+		if got, _ := os.ReadFile(program + ".got"); err != nil || strings.Contains(string(got), key) == hidden {
+			t.Errorf("ipmitool gets %q, %v; want a hidden key: %v", got, err, hidden)
+		}
+	}
+}

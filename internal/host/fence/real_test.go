@@ -153,8 +153,15 @@ func TestRealIPMI(t *testing.T) {
 }
 
 // startBMC runs ipmi_sim until the test ends and returns its UDP port.
-func startBMC(t *testing.T, dir string) int {
+func startBMC(t *testing.T, dir string) int { return startBMCWithKey(t, dir, "") }
+
+// startBMCWithKey is startBMC with a hexadecimal Kg key, unless that is empty.
+func startBMCWithKey(t *testing.T, dir, key string) int {
 	t.Helper()
+	keyLine := ""
+	if key != "" {
+		keyLine = "bmc_key " + key + strings.Repeat("0", 32-len(key))
+	}
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -173,11 +180,12 @@ set_working_mc 0x20
     priv_limit admin
     allowed_auths_admin none md2 md5 straight
     guid a123456789abcdefa123456789abcdef
+    %s
   endlan
   chassis_control "%s/chassis 0x20"
   user 1 true "" "" user 10 none md2 md5 straight
   user 2 true "fence" "redhat" admin 10 none md2 md5 straight
-`, port, dir),
+`, port, keyLine, dir),
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
@@ -196,8 +204,8 @@ set_working_mc 0x20
 	defer cancel()
 	for {
 		out, err := exec.CommandContext(ctx, "ipmitool", "-I", "lanplus", "-C", "3", "-H", "127.0.0.1", "-p", fmt.Sprint(port),
-			"-U", "fence", "-P", "redhat", "chassis", "power", "status").CombinedOutput()
-		if err == nil {
+			"-U", "fence", "-P", "redhat", "-y", key, "chassis", "power", "status").CombinedOutput()
+		if err == nil && strings.Contains(string(out), "Chassis Power") { // with -y, a failure has the exit status 0
 			return port
 		}
 		if ctx.Err() != nil {
