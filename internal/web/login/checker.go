@@ -49,12 +49,12 @@ func (s *Server) checkApart(c *net.UnixConn, a attempt) (*identity, error) {
 	}()
 	defer func() { c.SetReadDeadline(time.Unix(1, 0)); <-hungUp }()
 
-	return s.runChecker(ctx, a, nil)
+	return s.runChecker(ctx, question{s.Service, s.ConfDir, a, nil})
 }
 
 // runChecker starts the checker, and returns its verdict.
-func (s *Server) runChecker(ctx context.Context, a attempt, known *identity) (*identity, error) {
-	text, _ := json.Marshal(question{s.Service, s.ConfDir, a, known}) // strings and numbers cannot fail
+func (s *Server) runChecker(ctx context.Context, q question) (*identity, error) {
+	text, _ := json.Marshal(q) // strings and numbers cannot fail
 	cmd, output := exec.Command(s.Checker[0], s.Checker[1:]...), proc.Head(1<<20)
 	cmd.Stdout, cmd.Stderr, cmd.Env = output, os.Stderr, append(os.Environ(), "GOMAXPROCS=1")
 	var v verdict

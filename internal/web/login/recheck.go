@@ -27,7 +27,7 @@ const (
 	maxRechecks = 8
 )
 
-const shadowFile = "/etc/shadow"
+const shadowFile, groupFile = "/etc/shadow", "/etc/group"
 
 // revocation is the evidence that ends a login.
 type revocation string
@@ -58,6 +58,8 @@ func (q question) recheck() (*identity, error) {
 	}
 	who, err := identify(known.Name)
 	switch {
+	case errors.As(err, new(user.UnknownUserError)) && directoryAnswers(known):
+		err = revocation("the account was deleted from its directory")
 	case err != nil: // NSS gives the same answer for a deleted user as for an unreachable directory
 		who = new(*known)
 		who.Groups, err = groupsOf(who)
@@ -79,6 +81,18 @@ func (q question) recheck() (*identity, error) {
 		}
 	}
 	return who, nil
+}
+
+// directoryAnswers reports whether NSS finds one of the user's groups that is not local.
+func directoryAnswers(who *identity) bool {
+	local, err := os.ReadFile(groupFile)
+	return err == nil && slices.ContainsFunc(who.Groups, func(id uint32) bool {
+		if strings.Contains(string(local), fmt.Sprintf(":%d:", id)) {
+			return false
+		}
+		_, err := user.LookupGroupId(fmt.Sprint(id))
+		return err == nil
+	})
 }
 
 // accountRevocation runs PAM's account modules. It returns nil unless they reject the account.
@@ -123,7 +137,9 @@ func (s *standing) refresh(ctx context.Context) {
 	if known == nil {
 		return
 	}
-	who, err := s.server.runChecker(ctx, attempt{User: known.Name, Address: s.address}, known)
+	dir, release := s.server.withoutFaillock()
+	defer release()
+	who, err := s.server.runChecker(ctx, question{s.server.Service, dir, attempt{User: known.Name, Address: s.address}, known})
 	switch {
 	case errors.As(err, new(revocation)):
 		s.server.Log.Warn("login revoked", "user", known.Name, "address", s.address, "reason", err)
