@@ -129,9 +129,15 @@ func (q *request) typedText() string {
 	return strings.ReplaceAll(q.PostFormValue("text"), "\r\n", "\n")
 }
 
-// returnText shows the XML editor again, exactly as it was submitted.
+const retypeText = "Type each password again that is now " + conf.Redacted + ". A password is never sent back to the browser."
+
+// returnText shows the XML editor again as it was submitted, but without the typed passwords.
 func (q *request) returnText(why error) error {
-	return q.showText(texts{q.typedText(), q.PostFormValue("seen"), strings.Split(why.Error(), "\n")})
+	t := texts{textWithoutPasswords(q.typedText()), q.PostFormValue("seen"), strings.Split(why.Error(), "\n")}
+	if strings.Contains(t.Text, retypeValue) {
+		t.Problems = append(t.Problems, retypeText)
+	}
+	return q.showText(t)
 }
 
 // write saves the text from the XML editor in the draft.

@@ -208,7 +208,7 @@ func (q *request) showElement(why error) error {
 	if i := slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == f.Tag }); i >= 0 {
 		f.Meaning = conf.Rules()[i].Meaning
 	}
-	secret := func(key, value string) bool { return isSecret(secrets, f.Tag, key, value) }
+	secret := func(key, value string) bool { return value == conf.Redacted || isSecret(secrets, f.Tag, key, value) }
 	f.Other = otherField(q.PostForm, wrong, secret)
 	for _, one := range known.fields(q.Context(), root, f.Tag, attrs) {
 		one.Secret = secret(one.Name, one.Value)

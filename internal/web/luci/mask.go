@@ -104,7 +104,7 @@ func (m *masker) unmask(text string) (string, error) {
 		switch {
 		case !strings.Contains(typed.value, conf.Redacted):
 		case n < 1 || n > len(m.values):
-			refuse("%s is not a valid password placeholder; restore the placeholder or replace all of it with a password", typed.value)
+			refuse("a value with %s is not a valid password placeholder; restore the placeholder or replace all of it with a password", conf.Redacted)
 		case m.values[n-1].place != typed.place:
 			refuse("%s hides a password, and cannot move to %s; check the attribute's name, or type the value", typed.value, typed.place)
 		default:

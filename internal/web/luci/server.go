@@ -243,12 +243,13 @@ func (s *site) showLogin(w http.ResponseWriter, r *http.Request, status int, pro
 	}{host, r.FormValue("to"), r.PostFormValue("user"), r.FormValue("once"), problem, carried(r)})
 }
 
-// carried returns the fields of the editor that a login form carries.
+// carried returns the fields of the editor that a login form carries, without the typed passwords.
 func carried(r *http.Request) url.Values {
 	fields := maps.Clone(r.PostForm)
 	for _, own := range []string{"user", "password", "code", "to", "token", "once"} {
 		delete(fields, own)
 	}
+	removePasswords(fields)
 	return fields
 }
 
