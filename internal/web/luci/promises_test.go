@@ -236,6 +236,32 @@ func TestOutdatedRebootAndAcknowledgementAskAgain(t *testing.T) {
 	}
 }
 
+func TestChangedShutdownAsksAgain(t *testing.T) {
+	l := start(t)
+	b := l.as(t, "configure")
+	for what, change := range map[string]func(*cluster.Status){
+		"a frozen VM":        func(st *cluster.Status) { st.Services[0].Flags = cluster.Frozen },
+		"a started service":  func(st *cluster.Status) { st.Services[2].State, st.Services[2].Owner = cluster.Started, 3 },
+		"a failed service":   func(st *cluster.Status) { st.Services[2].State, st.Services[2].LastOwner = cluster.Failed, 3 },
+		"an unmanaged guest": func(st *cluster.Status) { st.Members[2].Capacity = st.Members[0].Capacity },
+	} {
+		st := sample()
+		l.setStatus(t, sample())
+		form := b.form("/shutdown", "/shutdown")
+		change(&st)
+		l.setStatus(t, st)
+		page := b.submit(form, "typed", name("alpha"))
+		if done := l.take(); done != "" || !strings.Contains(page, effectsChanged) {
+			t.Fatalf("after %s, the outdated form does %q", what, done)
+		}
+		b.submit(formIn(t, page, "/shutdown"), "typed", name("alpha"))
+		b.ended()
+		if l.take() == "" {
+			t.Errorf("after %s, the second confirmation does nothing", what)
+		}
+	}
+}
+
 func TestWarningsAreNoEffects(t *testing.T) {
 	plain := wire.Answer{DryRun: &cluster.DryRun{Steps: []string{"a", "b"}}}
 	warned := wire.Answer{Problem: "mind", DryRun: &cluster.DryRun{Steps: []string{"b", "a"}, Warnings: []string{"slow"}}}

@@ -18,9 +18,33 @@ import (
 
 const shutdownTask = "shut down the cluster"
 
-// shutdownGuide shows the page that guides the user through a shutdown of the whole cluster.
+const shutdownTitle = "Shut down the cluster"
+
+// shutdownPage is the data of the page that guides the user through a shutdown of the whole cluster.
+type shutdownPage struct {
+	Notices  []string
+	Obstacle string
+	Stopping bool
+	Stopped  bool
+	Active   []row
+	Failed   []row
+}
+
+// EffectsID identifies what the shutdown stops, and what it leaves running.
+func (s shutdownPage) EffectsID() string {
+	effects := slices.Clone(s.Notices)
+	for _, r := range s.Failed {
+		effects = append(effects, r.Name, r.Node)
+	}
+	return digest(fmt.Sprint(effects))
+}
+
 func (q *request) shutdownGuide() error {
 	p, _ := q.site.feed.now(q.Context())
+	return q.show("shutdown", shutdownTitle, true, p, q.shutdownPage(p))
+}
+
+func (q *request) shutdownPage(p picture) shutdownPage {
 	q.session.mu.Lock()
 	var underWay, ended bool
 	for _, t := range q.session.tasks {
@@ -42,15 +66,8 @@ func (q *request) shutdownGuide() error {
 	if !stopped {
 		notices = append(notices, q.deadlines(p, p.stillActive(), false)...)
 	}
-	return q.show("shutdown", "Shut down the cluster", true, p, struct {
-		Notices  []string
-		Obstacle string
-		Stopping bool
-		Stopped  bool
-		Active   []row
-		Failed   []row
-	}{notices, p.shutdownObstacle(), stopping, stopped,
-		p.rows(func(s cluster.Service) bool { return s.Owner != 0 }), p.rows(func(s cluster.Service) bool { return s.State == cluster.Failed })})
+	return shutdownPage{notices, p.shutdownObstacle(), stopping, stopped,
+		p.rows(func(s cluster.Service) bool { return s.Owner != 0 }), p.rows(func(s cluster.Service) bool { return s.State == cluster.Failed })}
 }
 
 // deadlines says when a stop destroys the running guests among some services. `patient` is true if the stop waits
@@ -111,6 +128,9 @@ func (q *request) shutdown() error {
 	}
 	if err := q.typed(p.Status.Cluster.Name); err != nil {
 		return err
+	}
+	if page := q.shutdownPage(p); q.outdated(page.EffectsID()) {
+		return q.askAgain("shutdown", shutdownTitle, p, page)
 	}
 	return q.begin(shutdownTask, "/shutdown", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		if err := c.LeaveCluster(ctx, wire.Leaving{All: true, Force: true}); err != nil {
