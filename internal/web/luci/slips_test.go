@@ -22,6 +22,20 @@ func TestOwnVersionIsNoConcurrentUpdate(t *testing.T) {
 	}
 }
 
+func TestOwnVersionInABrowser(t *testing.T) {
+	prereq.Long(t)
+	l := start(t)
+	p := l.tab(t, chromium(t), "configure", true)
+	p.open(editorPath)
+	eval[string](p, `(e => e.value = e.value.replace('name="web"', 'name="web" max_restarts="2"'))(document.querySelector("textarea"))`)
+	p.click("button.do")
+	p.open("/configuration")
+	p.shows("Your draft has 1 change")
+	l.pushed(t, version8(`name="web"`, `name="web" max_restarts="2"`))
+	p.open("/configuration")
+	p.lacks("while you were editing", "Your draft")
+}
+
 func TestTypedPasswordIsNotSentBack(t *testing.T) {
 	b := start(t).as(t, "configure")
 	device := link(elementForm, "at", "fencedevices/fencedevice=bmc")
