@@ -48,6 +48,28 @@ func (c column) Condition() string {
 	return cmp.Or(map[string]string{"fencing": "waiting to be fenced", "rgmanager stopped": "online with rgmanager stopped", unknown: "in an unknown state"}[c.Label], c.Label)
 }
 
+// Lengths of the nodes' headings on the board, in characters.
+const (
+	shortHeading = 8  // fits into the narrowest column
+	tabletRow    = 36 // the headings that fit side by side on a tablet
+	desktopRow   = 84
+)
+
+// Headings returns the CSS class that turns the nodes' names upright where they would not fit side by side.
+func (b board) Headings() string {
+	longest := 0
+	for _, c := range b.Columns {
+		longest = max(longest, len(c.Short))
+	}
+	switch row := longest * len(b.Columns); {
+	case longest <= shortHeading || row <= tabletRow:
+		return ""
+	case row <= desktopRow:
+		return "upright-on-tablet"
+	}
+	return "upright"
+}
+
 // list caches the rendered service list of a large cluster, for all pages that show the same status snapshot.
 type list struct {
 	mu       sync.Mutex

@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -71,4 +72,26 @@ func TestNoNameBreaksInABrowser(t *testing.T) {
 	w.press(`form[action="/examine"] button`)
 	w.sees("main", "cannot be fenced")
 	w.keepsNames("failover-", pages)
+}
+
+func TestNoHeadingBreaksInABrowser(t *testing.T) {
+	prereq.Long(t)
+	l := start(t)
+	w := workday{tab: l.tab(t, chromium(t), "look", true)}
+	for _, nodes := range []cluster.NodeID{2, 3, 4} {
+		st := healthyPicture().Status
+		st.Members = nil
+		for id := range nodes {
+			st.Members = append(st.Members, cluster.Member{Name: longName(id + 1), ID: id + 1, Configured: true, Known: true, Online: true, Manager: true})
+		}
+		l.setStatus(t, st)
+		w.open("/")
+		for _, w.width = range []int{1280, 1000, 720} {
+			w.check(chromedp.Do(w.ctx, chromedp.EmulateViewport(int64(w.width), 300)))
+			if broken := eval[string](w.tab, brokenNames); broken != "" {
+				t.Errorf("%d nodes at %d px break\n%s", nodes, w.width, broken)
+			}
+			w.fits(fmt.Sprint("headings-", nodes))
+		}
+	}
 }
