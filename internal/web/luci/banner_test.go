@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,10 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/alarm"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/hardstop"
 	"fangnetz/internal/testing/alarmtest"
+	"fangnetz/internal/testing/daemontest"
 )
 
 // What failed and does not run is said on every page, and what was recovered too.
@@ -61,8 +66,19 @@ func TestBannersOfOneKindAreLimited(t *testing.T) {
 	}
 }
 
+// poweredOff is a BMC that reports its host off, so that a failover need not wait for the host's deadline.
+type poweredOff struct{}
+
+func (poweredOff) Ask(context.Context, *conf.Config, cluster.NodeID) rgmanager.Finding {
+	return rgmanager.FindingNone
+}
+
+func (poweredOff) Status(context.Context, *conf.Config, cluster.NodeID, int) ([]cluster.DeviceState, error) {
+	return []cluster.DeviceState{{On: false}}, nil
+}
+
 func TestStatusTellsOfAFailover(t *testing.T) {
-	c, l := playScene(t)
+	c, l := playConfig(t, scene, func(_ *daemontest.Cluster, _ cluster.NodeID, o *daemon.Options) { o.Inquirer = poweredOff{} })
 	user := l.as(t, "root")
 	await := func(texts ...string) {
 		waitFor(t, func() bool {

@@ -153,7 +153,7 @@ func TestButtonsInABrowser(t *testing.T) {
 	for role := range rank {
 		for _, scripts := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, scripts %v", role, scripts), func(t *testing.T) {
-				if role == "operate" || scripts != (role == "configure") {
+				if role != "configure" || !scripts {
 					prereq.Long(t)
 				}
 				t.Parallel()
