@@ -11,13 +11,13 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// brokenNames lists the names that occupy several lines. A host name may break before its DNS domain. Commands that are
-// copied as a whole, and the output of programs, may break anywhere.
+// brokenNames lists the names that occupy several lines. A host name may break before its DNS domain. The output of
+// programs may break anywhere.
 const brokenNames = `(() => {
 	const broken = [], texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT), range = new Range();
 	while (texts.nextNode()) {
 		const text = texts.currentNode;
-		if (text.parentElement.closest("textarea, pre, option, svg, .console code")) continue;
+		if (text.parentElement.closest("textarea, pre, option, svg")) continue;
 		for (const m of text.data.matchAll(/node\d-kvm-frankfurt-cluster|dc1\.example\.com|frankfurt-prod|(vm|service):\w+/g)) {
 			range.setStart(text, m.index);
 			range.setEnd(text, m.index + m[0].length);

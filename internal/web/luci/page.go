@@ -246,12 +246,12 @@ var hyphenated = regexp.MustCompile(`\S*\w-\w\S*`)
 const longWord = 28
 
 // whole escapes a text, and marks its hyphenated words so that they stay on one line. A host name that is wider
-// than the line breaks before its DNS domain.
+// than the line breaks before its DNS domain, or after its user.
 func whole(value any) template.HTML {
 	const open, end = `<span class="whole">`, "</span>"
 	return template.HTML(hyphenated.ReplaceAllStringFunc(template.HTMLEscapeString(fmt.Sprint(value)), func(word string) string {
 		if host, domain, _ := strings.Cut(word, "."); len(word) >= longWord && domain != "" {
-			word = open + host + end + open + "." + domain + end
+			word = open + strings.Replace(host, "@", "@"+end+open, 1) + end + open + "." + domain + end
 		}
 		return open + word + end
 	}))

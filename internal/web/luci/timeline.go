@@ -129,6 +129,9 @@ func window(past []cluster.Entry, now int64) time.Duration {
 	return windows[len(windows)-1]
 }
 
+// barCharacters is the length of a label that fills a whole bar of a timeline.
+const barCharacters = 100
+
 // maxTracks is the maximum number of services in a timeline.
 const maxTracks = 30
 
@@ -168,7 +171,7 @@ func (p picture) timeLine(past []cluster.Entry, service string, now time.Time) t
 		}
 		in := span{X: at(s.From), Width: fmt.Sprintf("%.2f", max(0.3, 100*float64(s.To-max(s.From, from))/float64(width))), Colour: max(i, 0) % 8,
 			Text: fmt.Sprintf("%s on %s, %s to %s", s.Service, p.NodeName(s.Node), clock(time.UnixMilli(s.From)), clock(time.UnixMilli(s.To)))}
-		if service == "" && s.To-max(s.From, from) > width/6 {
+		if service == "" && s.To-max(s.From, from) > max(width/6, width*int64(len(name)+1)/barCharacters) {
 			in.Label = name
 		}
 		on := ""
