@@ -213,7 +213,7 @@ func TestServiceWaitsForFencing(t *testing.T) {
 	for path, want := range map[string][]string{
 		"/":                      {"may still be running on node2", `title="may still be running here"`, "node2 cannot be fenced: no route", "last seen here, may still be running"},
 		"/service?name=vm%3Aweb": {"may still be running on node2", `href="/fencing"`},
-		"/node?name=node2":       {`may still be running on this node and will fail over after it is fenced: <a href="/service?name=vm%3Aweb">vm:web</a></p>`},
+		"/node?name=node2":       {`may still be running on this node, and cannot fail over until it is fenced: <a href="/service?name=vm%3Aweb">vm:web</a></p>`},
 		"/fencing":               {"may still be running", "no route"},
 	} {
 		if _, text := b.get(path); !containsAll(text, want) {

@@ -262,6 +262,22 @@ func TestChangedShutdownAsksAgain(t *testing.T) {
 	}
 }
 
+func TestHintsPromiseNoStop(t *testing.T) {
+	l, st := start(t), sample()
+	b, node := l.as(t, "configure"), link("/node", "name", name("node1"))
+	if got := b.sees(webForm); !strings.Contains(got, "A running guest keeps running") {
+		t.Errorf("the removal of a VM is described as: %s", got)
+	}
+	if got := b.sees(node); strings.Contains(got, "will be stopped") {
+		t.Errorf("a leave that would be refused is said to stop services: %s", got)
+	}
+	st.Services[0].Owner, st.Members[0].NeededForQuorum = 3, true
+	l.setStatus(t, st)
+	if got := b.sees(node); !strings.Contains(got, "will be stopped until enough nodes return") {
+		t.Errorf("a leave that ends the quorum has no warning: %s", got)
+	}
+}
+
 func TestWarningsAreNoEffects(t *testing.T) {
 	plain := wire.Answer{DryRun: &cluster.DryRun{Steps: []string{"a", "b"}}}
 	warned := wire.Answer{Problem: "mind", DryRun: &cluster.DryRun{Steps: []string{"b", "a"}, Warnings: []string{"slow"}}}
