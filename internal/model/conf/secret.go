@@ -29,7 +29,7 @@ func IsSecret(key string) bool {
 	key = strings.ToLower(key)
 	within := func(word string) bool { return strings.Contains(key, word) }
 	ends := func(word string) bool { return strings.HasSuffix(key, word) }
-	return slices.ContainsFunc([]string{"passw", "pwd", "passphrase", "community", "secret", "token", "credential", "key"}, within) &&
+	return slices.ContainsFunc([]string{"passw", "pwd", "passphrase", "community", "secret", "token", "credential", "key", "hexadecimal"}, within) &&
 		!slices.ContainsFunc([]string{"_script", "file", "_path"}, ends)
 }
 
