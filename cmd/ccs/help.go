@@ -46,7 +46,7 @@ The whole cluster:
       --setmail <address>      Have all nodes mail their alarms, and send a test
                                from each; accepts --dry-run
       --setwitness [<path>|none]
-                               Give a running pair a witness, or move it
+                               Give the cluster a witness, or move it
       --savecluster <file>     Back up cluster.conf, the VM records, and what is
                                disabled, frozen or drained
       --restorecluster <file>  Install a backup on all nodes of a stopped cluster
@@ -61,7 +61,7 @@ Options of --setup, --joinnode, --addbmc, --change and --setwitness:
                                as 192.168.10.0/24, a second cluster link;
                                a pair's direct cable needs no option
       --witness <path>|none    The shared directory, new file or block device for
-                               the witness of a new pair; default: a shared mount
+                               the witness of a new cluster; default: a shared mount
 
 Examples:
       ccs --setup alpha node1=node1-bmc node2=node2-bmc --bmc-user fence

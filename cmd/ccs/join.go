@@ -72,7 +72,7 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	}
 	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) }, nil)
 	c.printIf(err == nil && changed && old.TwoNode, "Three nodes need neither two_node nor a fence delay, so the update removes them.")
-	c.printIf(err == nil && changed && old.HasWitness(), "Three nodes need no witness, so the update removes it.")
+	c.printIf(err == nil && changed && old.WitnessVotes(), "The witness stays, and loses its vote.")
 	c.printIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
 	if err == nil && len(p.watchdogOnly) > 0 {
 		c.stateTrade(l.text)
@@ -80,11 +80,11 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	if err != nil || c.q.has("dry-run") {
 		return err
 	}
-	return c.admit(ctx, l, p, old, n, changed)
+	return c.admit(ctx, l, p, old, n)
 }
 
-// admit installs and starts a node that is in the active configuration. `changed` is true if this command has replaced `old`.
-func (c *command) admit(ctx context.Context, l *live, p *preflight, old *conf.Config, n *setup.Node, changed bool) error {
+// admit installs and starts a node that is in the active configuration. `old` is that before this command.
+func (c *command) admit(ctx context.Context, l *live, p *preflight, old *conf.Config, n *setup.Node) error {
 	replacing := isReplacement(ctx, p.hosts[n.Name], old, n.Name)
 	known, _ := l.readKeys(ctx, old.KeyFile) // checkNewNode has reported an error
 	if replacing {
@@ -102,9 +102,6 @@ func (c *command) admit(ctx context.Context, l *live, p *preflight, old *conf.Co
 			// With two_node, a node that cannot join has quorum by itself.
 			err = errors.Join(err, c.stopNodes(ctx, p, []string{n.Name}))
 		}
-	}
-	if changed {
-		c.removeWitness(ctx, old, l.shellHost)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\n%s is in cluster.conf, and its vote is missing; repeat this command, or run ccs --retirenode %[2]s", err, n.Name)
@@ -167,5 +164,6 @@ func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*pr
 		}
 	}
 	p.checkBMCs(ctx, []*setup.Node{n})
+	p.checkJoinerWitness(ctx, l.config, n.Name)
 	return p, c.finishPreflight(ctx, p, l.config.Port, listeners)
 }

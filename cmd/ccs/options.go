@@ -151,7 +151,7 @@ func (q request) checkNewer() error {
 		return nil
 	}
 	if len(asked) != 1 || !slices.Contains([]string{"setup", "joinnode", "retirenode", "restorecluster"}, asked[0].name) {
-		return errors.New("--witness needs --setup, --joinnode, --retirenode or --restorecluster; for a running pair, use --setwitness")
+		return errors.New("--witness needs --setup, --joinnode, --retirenode or --restorecluster; for a running cluster, use --setwitness")
 	}
 	return checkPlace(place)
 }

@@ -48,6 +48,7 @@ type preflight struct {
 	warnings []string
 	bmcs     []answeredBMC
 	unproven []string // the nodes whose BMC may belong to another machine
+	twoNode  bool     // the new cluster.conf has two_node
 	untested []string // the other nodes whose BMC account may lack the privilege to switch the power
 	enrolled bool     // SSH keys have been installed
 	// For --joinnode, joiner is the new node, and joined the cluster.conf that lists it.
@@ -68,6 +69,7 @@ func (p *preflight) expect(text []byte, starting ...string) {
 	if err != nil {
 		return
 	}
+	p.twoNode = config.TwoNode
 	p.programs, p.altNames, p.altPort = setup.Programs(config), map[string]string{}, cmp.Or(config.AltPort, config.Port)
 	for _, n := range config.Nodes {
 		if len(n.AltNames) > 0 {
@@ -258,8 +260,8 @@ func (c *command) conclude(p *preflight) error {
 			evidence = "in-band IPMI or the system UUID"
 		}
 		c.warn("cannot tell by %s whether the BMC address is right for %s; %s", evidence, strings.Join(p.unproven, ", "), proofAdvice)
-		if len(p.names) > 2 { // a pair has its witness
-			c.finalWarnings = append(c.finalWarnings, "if "+strings.Join(p.unproven, " or ")+" hangs, its guests restart only after minutes, because its BMC is unproven; fence_check --prove ends that wait")
+		if !p.twoNode {
+			c.finalWarnings = append(c.finalWarnings, "if "+strings.Join(p.unproven, " or ")+" hangs, its guests may restart only after minutes, because its BMC is unproven; fence_check --prove ends that wait")
 		}
 	}
 	for _, text := range p.warnings {

@@ -65,7 +65,7 @@ func (c *command) eraseOrWarn(ctx context.Context, l *live, name string) {
 	}
 	if err != nil {
 		c.warn("%s still has the cluster's key and secrets: %v; repeat this command when the node is up, or erase its disk", name, err)
-		if l.config.TwoNode || l.config.HasWitness() {
+		if l.config.TwoNode || l.config.WitnessVotes() {
 			c.warn("keep %s off the network until then: it could form a cluster alone and fence this one", name)
 		}
 	}
@@ -74,11 +74,14 @@ func (c *command) eraseOrWarn(ctx context.Context, l *live, name string) {
 // witnessOrWarn gives the pair that remains of three nodes a witness. That takes a second update, because a quorum
 // device can be added only while all nodes are members.
 func (c *command) witnessOrWarn(ctx context.Context, old *conf.Config, retired string) {
-	if !leavesPair(old) {
+	c.printIf(old.HasWitness() && len(old.Nodes) == 3, "The witness has its vote again, because two nodes remain.")
+	if !leavesPair(old) && !c.q.has("witness") {
 		return
 	}
 	switch err := c.changeWitness(ctx, c.q.asked["witness"]); {
 	case err == nil:
+	case !leavesPair(old):
+		c.warn("the witness is unchanged: %v", err)
 	case len(without(old.FencedOnlyByWatchdog(), retired)) > 0:
 		c.warn("until ccs --setwitness succeeds, the remaining pair loses quorum if either node stops: %v", err)
 	default:
@@ -193,7 +196,7 @@ func (c *command) dropNode(ctx context.Context, l *live, m cluster.Member, done 
 		return err
 	}
 	c.println("Removed %s from cluster.conf.", m.Name)
-	if done.witness == "" { // otherwise evacuate has removed it
+	if done.witness == "" && l.config.WitnessVotes() { // evacuate has not removed it
 		c.removeWitness(ctx, l.config, l.shellHost)
 	}
 	return nil
@@ -278,7 +281,7 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 	// From here on, finishing is faster than starting the node again.
 	ctx = context.WithoutCancel(ctx)
 	// A pair without BMCs cannot use two_node, so it loses its witness together with the node.
-	if l.config.HasWitness() && len(l.config.FencedOnlyByWatchdog()) == 0 {
+	if l.config.WitnessVotes() && len(l.config.FencedOnlyByWatchdog()) == 0 {
 		if err := c.dropWitness(ctx, l); err != nil {
 			return fmt.Errorf("cannot remove the witness: %w", err)
 		}
@@ -302,7 +305,7 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 
 // dropWitness replaces the witness of a pair with two_node.
 func (c *command) dropWitness(ctx context.Context, l *live) error {
-	now, _, unlock, err := c.openPair(ctx)
+	now, _, unlock, err := c.openAll(ctx)
 	if err != nil {
 		return err
 	}

@@ -17,24 +17,24 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// noWitness is the place that asks for two_node.
+// noWitness is the place that asks for no witness. A pair then has two_node.
 const noWitness = "none"
 
-// voteTime is how long a new witness may take to vote.
+// voteTime is how long a new witness may take to work.
 const voteTime = time.Minute
 
-// witnessPlan is the witness that a command will give a pair. Its Path is empty for two_node.
+// witnessPlan is the witness that a command will give a cluster. Its Path is empty for none.
 type witnessPlan struct {
 	witness.Choice
-	pair     witness.Pair
+	hosts    witness.Hosts
 	declined bool     // the administrator asked for none
-	kept     bool     // the running pair has this witness already
+	kept     bool     // the running cluster has this witness already
 	rejected []string // why no mount was chosen
 }
 
-// pairOf returns two nodes that the command has reached. `text` is their cluster.conf, if they have one.
-func pairOf(cluster string, names []string, hosts map[string]*shellHost, text []byte) witness.Pair {
-	return witness.Pair{
+// witnessHosts returns nodes that the command has reached. `text` is their cluster.conf, if they have one.
+func witnessHosts(cluster string, names []string, hosts map[string]*shellHost, text []byte) witness.Hosts {
+	return witness.Hosts{
 		Owner: witness.Owner{Cluster: cluster, Nodes: names}, Uses: conf.StorageUsesOf(text),
 		Ask: func(ctx context.Context, node string, r witness.Request) witness.Reply {
 			// A step is finished even after an interrupt, so that it cannot overtake its own clean-up.
@@ -69,26 +69,26 @@ func checkPlace(place string) error {
 	return witness.CheckPath(place)
 }
 
-// checkWitnessOption refuses --witness if the command does not result in a pair.
+// checkWitnessOption refuses --witness if the command results in a single node.
 func (c *command) checkWitnessOption(nodes int) error {
-	if c.q.has("witness") && nodes != 2 {
-		return fmt.Errorf("--witness is for two nodes, and the cluster would have %d", nodes)
+	if c.q.has("witness") && nodes < 2 {
+		return errors.New("--witness is for two or more nodes, and the cluster would have one")
 	}
 	return nil
 }
 
 // planWitness checks a place, or searches for one if `place` is empty. It leaves nothing behind.
-func planWitness(ctx context.Context, pair witness.Pair, place string) (w witnessPlan, err error) {
+func planWitness(ctx context.Context, hosts witness.Hosts, place string) (w witnessPlan, err error) {
 	ctx, release := holdSignals(ctx)
 	defer release()
-	w.pair = pair
+	w.hosts = hosts
 	switch place {
 	case noWitness:
 		w.declined = true
 	case "":
-		w.Choice, w.rejected, err = pair.Find(ctx)
+		w.Choice, w.rejected, err = hosts.Find(ctx)
 	default:
-		w.Choice, err = pair.Check(ctx, place)
+		w.Choice, err = hosts.Check(ctx, place)
 	}
 	if ctx.Err() != nil {
 		err = errInterrupted
@@ -96,18 +96,21 @@ func planWitness(ctx context.Context, pair witness.Pair, place string) (w witnes
 	return w, err
 }
 
-// planWitness adds the witness of a new pair to the checks.
+// planWitness adds the witness of a new cluster to the checks.
 func (p *preflight) planWitness(ctx context.Context, cluster, place string, text []byte) witnessPlan {
-	if len(p.names) != 2 || len(p.reached()) != 2 {
+	if len(p.names) < 2 || len(p.reached()) != len(p.names) || len(p.names) > conf.MaxDiskNodeID && place == "" {
 		return witnessPlan{}
 	}
-	w, err := planWitness(ctx, pairOf(cluster, p.names, p.hosts, text), place)
+	w, err := planWitness(ctx, witnessHosts(cluster, p.names, p.hosts, text), place)
 	if err != nil {
 		p.problems = append(p.problems, err.Error())
 		return witnessPlan{}
 	}
 	return w
 }
+
+// isForPair is also false if nothing was planned, because a problem has been noted.
+func (w witnessPlan) isForPair() bool { return len(w.hosts.Owner.Nodes) == 2 }
 
 // missing explains why the search has found nothing.
 func (w witnessPlan) missing() string {
@@ -126,8 +129,7 @@ func errNeedsWitness(watchdogOnly []string, remedy string) error {
 
 // requireWitness refuses a new pair whose watchdogs could not fence it.
 func (p *preflight) requireWitness(w witnessPlan) {
-	planned := w.pair.Ask != nil // otherwise the cluster is no pair, or a problem has been noted
-	if !planned || w.Path != "" || len(p.watchdogOnly) == 0 {
+	if !w.isForPair() || w.Path != "" || len(p.watchdogOnly) == 0 {
 		return
 	}
 	remedy := "add --witness PATH, with a shared directory or a blank LUN of 1 MiB"
@@ -137,17 +139,23 @@ func (p *preflight) requireWitness(w witnessPlan) {
 	p.problems = append(p.problems, errNeedsWitness(p.watchdogOnly, remedy).Error())
 }
 
-// announce says which witness a pair gets, and what that means.
+// announce says which witness a cluster gets, and what that means.
 func (c *command) announce(w witnessPlan) {
 	const risk = "With two_node, a pulled power cord needs fence_ack_manual, and a node that starts alone may have to wait for its peer."
 	switch {
-	case w.kept:
-	case w.declined:
-		c.println("The pair has no witness. %s", risk)
-	case w.Path != "":
+	case w.kept, w.hosts.Ask == nil:
+	case w.Path != "" && w.isForPair():
 		c.println("The witness is %s, %s that both hosts share.", w.Path, w.Kind)
-	case w.pair.Ask != nil:
+	case w.Path != "":
+		c.println("The witness is %s, %s that all hosts share. It has no vote.", w.Path, w.Kind)
+	case w.declined && w.isForPair():
+		c.println("The pair has no witness. %s", risk)
+	case w.declined:
+		c.println("The cluster has no witness.")
+	case w.isForPair():
 		c.warn("the pair has no witness, because %s. %s To add one, run %s.", w.missing(), risk, witnessRemedy)
+	default:
+		c.println("The cluster has no witness, because %s. To shorten the failover, run %s.", w.missing(), witnessRemedy)
 	}
 	for _, text := range w.Warnings {
 		c.warn("%s", text)
@@ -184,7 +192,7 @@ func (w witnessPlan) create(ctx context.Context) error {
 	if !w.isNew() {
 		return nil
 	}
-	return w.pair.Create(ctx, w.Choice)
+	return w.hosts.Create(ctx, w.Choice)
 }
 
 // discard removes the witness that create has made, after a later step has failed.
@@ -192,27 +200,29 @@ func (w witnessPlan) discard(ctx context.Context) error {
 	if !w.isNew() || w.Exists {
 		return nil
 	}
-	if err := w.pair.Remove(ctx, w.Path); err != nil {
+	if err := w.hosts.Remove(ctx, w.Path); err != nil {
 		return fmt.Errorf("cannot remove the unused witness %s: %w", w.Path, err)
 	}
 	return nil
 }
 
-// removeWitness deletes the witness of an earlier configuration, if that has one. It works on any node of that pair.
+// removeWitness deletes the witness of an earlier configuration, if that has one. It works on any of its nodes.
 func (c *command) removeWitness(ctx context.Context, old *conf.Config, on *shellHost) {
 	path := witnessOf(old)
 	if path == "" {
 		return
 	}
 	names := namesOf(old)
-	if err := pairOf(old.Name, names, map[string]*shellHost{names[0]: on}, nil).Remove(ctx, path); err != nil {
+	hosts := witnessHosts(old.Name, names, map[string]*shellHost{names[0]: on}, nil)
+	hosts.Owner.Configured = true
+	if err := hosts.Remove(ctx, path); err != nil {
 		c.warn("the former witness %s is unused, but was not removed: %v", path, err)
 	} else {
 		c.println("Removed the former witness %s.", path)
 	}
 }
 
-// awaitVote waits until the witness votes on both nodes of a pair.
+// awaitVote waits until the witness works on all nodes.
 func (p *preflight) awaitVote(ctx context.Context, path string) error {
 	if path == "" {
 		return nil
@@ -227,11 +237,31 @@ func (p *preflight) awaitVote(ctx context.Context, path string) error {
 				}
 			}
 			if wait.Sleep(ctx, 200*time.Millisecond) != nil {
-				return fmt.Errorf("the witness %s does not vote on %s yet: %s; the pair has no failover until it does, so run cmand doctor", path, name, problem)
+				return p.errNoVote(path, name, problem)
 			}
 		}
 	}
 	return nil
+}
+
+func (p *preflight) errNoVote(path, node, problem string) error {
+	if len(p.names) > 2 {
+		return fmt.Errorf("the witness %s does not work on %s yet: %s; run cmand doctor", path, node, problem)
+	}
+	return fmt.Errorf("the witness %s does not vote on %s yet: %s; the pair has no failover until it does, so run cmand doctor", path, node, problem)
+}
+
+// checkJoinerWitness warns if a new node cannot read the witness of its cluster.
+func (p *preflight) checkJoinerWitness(ctx context.Context, c *conf.Config, name string) {
+	path := witnessOf(c)
+	if path == "" || p.hosts[name] == nil {
+		return
+	}
+	hosts := witnessHosts(c.Name, []string{name}, p.hosts, nil)
+	hosts.Owner.Configured = true
+	if err := hosts.Verify(ctx, path); err != nil {
+		p.warnings = append(p.warnings, fmt.Sprintf("%v; the failover takes longer until it can use the witness %s, so mount that storage there, or run ccs --setwitness none", err, path))
+	}
 }
 
 // setWitness implements --setwitness.
@@ -252,17 +282,17 @@ func (c *command) setWitness(ctx context.Context, _ string) (err error) {
 	return nil
 }
 
-// openPair connects to both nodes of a running pair, and locks out other commands that change its witness.
-func (c *command) openPair(ctx context.Context) (l *live, p *preflight, unlock func(), err error) {
+// openAll connects to all nodes of a running cluster, and locks out other commands that change its witness.
+func (c *command) openAll(ctx context.Context) (l *live, p *preflight, unlock func(), err error) {
 	if l, err = c.openLive(ctx); err != nil {
 		return nil, nil, nil, err
 	}
-	if err := setup.CheckPair(l.config); err != nil {
+	if err := setup.CheckWitness(l.config); err != nil {
 		return nil, nil, nil, err
 	}
 	for _, n := range l.config.Nodes {
 		if !l.state.Member(n.ID).Online {
-			return nil, nil, nil, fmt.Errorf("both nodes must be members; start cmand on %s first", n.Name)
+			return nil, nil, nil, fmt.Errorf("all nodes must be members; start cmand on %s first", n.Name)
 		}
 	}
 	p = c.beginPreflight(ctx, namesOf(l.config))
@@ -278,15 +308,15 @@ func (c *command) openPair(ctx context.Context) (l *live, p *preflight, unlock f
 	return l, p, unlock, err
 }
 
-// changeWitness gives a running pair a witness, moves it or removes it. No service stops.
+// changeWitness gives a running cluster a witness, moves it or removes it. No service stops.
 func (c *command) changeWitness(ctx context.Context, place string) error {
-	l, p, unlock, err := c.openPair(ctx)
+	l, p, unlock, err := c.openAll(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 	old := l.config
-	if bare := old.FencedOnlyByWatchdog(); place == noWitness && len(bare) > 0 {
+	if bare := old.FencedOnlyByWatchdog(); place == noWitness && len(old.Nodes) == 2 && len(bare) > 0 {
 		return errNeedsWitness(bare, "run ccs --addbmc NODE=BMC first")
 	}
 	w, err := p.planChange(ctx, l, place)
@@ -333,16 +363,16 @@ func (c *command) changeWitness(ctx context.Context, place string) error {
 	return nil
 }
 
-// planChange checks the place for the witness of a running pair.
+// planChange checks the place for the witness of a running cluster.
 func (p *preflight) planChange(ctx context.Context, l *live, place string) (w witnessPlan, err error) {
-	pair, current := pairOf(l.config.Name, p.names, p.hosts, l.text), witnessOf(l.config)
-	if current != "" && (place == "" || pair.Owner.Names(place, current)) {
-		if pair.Owner.Configured = true; pair.Verify(ctx, current) == nil {
+	hosts, current := witnessHosts(l.config.Name, p.names, p.hosts, l.text), witnessOf(l.config)
+	if current != "" && (place == "" || hosts.Owner.Names(place, current)) {
+		if hosts.Owner.Configured = true; hosts.Verify(ctx, current) == nil {
 			return witnessPlan{Choice: witness.Choice{Path: current}, kept: true}, nil
 		}
 		place = current // it is missing or damaged
 	}
-	if w, err = planWitness(ctx, pair, place); err == nil && w.Path == "" && !w.declined {
+	if w, err = planWitness(ctx, hosts, place); err == nil && w.Path == "" && !w.declined {
 		err = fmt.Errorf("%s; run %s", w.missing(), witnessRemedy)
 	}
 	return w, err
@@ -365,7 +395,7 @@ func (c *command) previewWitness(ctx context.Context, l *live, w witnessPlan) er
 // noteWinner says what has become of the fence delay of a pair that has received a witness.
 func (c *command) noteWinner(old, now *conf.Config) {
 	switch winner := now.ChosenWinner(); {
-	case old.HasWitness() || !now.HasWitness():
+	case old.HasWitness() || !now.WitnessVotes():
 	case winner != 0:
 		c.println("The fence delay stays, so %s wins a split. Without a delay, the node with more services would win.", now.NodeByID(winner).Name)
 	case old.ChosenWinner() != 0:
@@ -375,21 +405,24 @@ func (c *command) noteWinner(old, now *conf.Config) {
 
 // restoredWitness checks the witness of a backup, which the option --witness can replace. It returns the
 // configuration to restore.
-func (c *command) restoredWitness(ctx context.Context, text []byte, config *conf.Config, hosts []*shellHost) (w witnessPlan, _ []byte, err error) {
+func (c *command) restoredWitness(ctx context.Context, text []byte, config *conf.Config, reached []*shellHost) (w witnessPlan, _ []byte, err error) {
 	place := cmp.Or(c.q.asked["witness"], witnessOf(config))
 	if place == "" {
 		return w, text, nil
 	}
-	if err := setup.CheckPair(config); err != nil {
+	if err := setup.CheckWitness(config); err != nil {
 		return w, nil, err
 	}
-	if bare := config.FencedOnlyByWatchdog(); place == noWitness && len(bare) > 0 {
+	if bare := config.FencedOnlyByWatchdog(); place == noWitness && len(config.Nodes) == 2 && len(bare) > 0 {
 		return w, nil, errNeedsWitness(bare, "name a place with --witness PATH")
 	}
-	names := namesOf(config)
-	pair := pairOf(config.Name, names, map[string]*shellHost{names[0]: hosts[0], names[1]: hosts[1]}, text)
-	pair.Owner.Configured = place == witnessOf(config)
-	if w, err = planWitness(ctx, pair, place); err != nil {
+	names, byName := namesOf(config), map[string]*shellHost{}
+	for i, name := range names {
+		byName[name] = reached[i]
+	}
+	hosts := witnessHosts(config.Name, names, byName, text)
+	hosts.Owner.Configured = place == witnessOf(config)
+	if w, err = planWitness(ctx, hosts, place); err != nil {
 		return w, nil, fmt.Errorf("nothing was changed: %w; --witness names another place for the witness, or none", err)
 	}
 	if !c.q.has("witness") {

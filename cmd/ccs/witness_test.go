@@ -75,7 +75,7 @@ func TestBadWitnessOptions(t *testing.T) {
 		setupPair + " --witness relative":             "absolute path",
 		setupPair + " --witness " + image:             "exists and is not a witness",
 		setupPair + " --witness /dev/null":            "not a block device",
-		setupPair + " n3=b3 --witness " + r.share:     "for two nodes",
+		"--setup a n1 --no-bmc --witness " + r.share:  "for two or more nodes",
 		setupPair + " --witness " + r.share + "/no/w": "cannot use the directory",
 		"--witness " + r.share:                        "use --setwitness",
 		"--setwitness /a /b":                          "write ccs --setwitness",
@@ -144,12 +144,13 @@ func TestNodesComeAndGoWithAWitness(t *testing.T) {
 	r.wantCluster(r.active(), "n1", "n2")
 	r.wantActive(path, "two_node")
 
-	r.want(0, joinThird, "need no witness", "n3 has joined")
-	r.wantActive("fence_watchdog", "quorumd")
-	r.wantShare()
+	r.want(0, joinThird, "The witness stays", "n3 has joined")
+	r.wantActive(`witness="1" votes="0"`, "two_node")
+	r.wantShare(path)
 
-	r.want(0, "--retirenode n3", "The witness is "+path)
-	r.wantActive("fence_watchdog", "two_node", "n3")
+	r.want(0, "--retirenode n3", "The witness has its vote again")
+	r.wantActive(path, "two_node", "n3", "votes=")
+	r.wantShare(path)
 	r.failAt("stop n2")
 	r.want(1, "--retirenode n2", "cannot stop cmand", "Undrained n2")
 	r.wantActive(path, "two_node")
@@ -158,6 +159,27 @@ func TestNodesComeAndGoWithAWitness(t *testing.T) {
 	r.want(0, "--retirenode n2", "Removed n2", "Erased")
 	r.wantActive("n1", "quorumd", "two_node", "watchdog")
 	r.wantShare()
+}
+
+func TestWitnessOfThree(t *testing.T) {
+	r := newRack(t, nil)
+	path := r.addShare()
+	r.want(0, setupPair+" n3=b3", "The witness is "+path, "It has no vote", "Cluster a is running")
+	r.wantActive(`witness="1" votes="0"`, "two_node")
+	r.wantShare(path)
+	r.want(0, setupPair+" n3=b3", "No change")
+	r.want(0, "--setwitness", "No change")
+
+	r.want(0, "--change quorumd independent=1", "Activated")
+	r.want(0, "--setwitness none", "The cluster has no witness", "Removed the former witness")
+	r.wantActive("fence_watchdog", "quorumd", "two_node")
+	r.wantShare()
+	r.want(0, "--setwitness", "The witness is "+path)
+	r.wantActive(`witness="1" votes="0"`, "independent")
+
+	r.want(0, "--setwitness none", "Removed the former witness")
+	r.want(0, "--retirenode n3", "The witness is "+path)
+	r.wantActive(path, "two_node", "votes=")
 }
 
 func TestRestoreCreatesTheWitness(t *testing.T) {

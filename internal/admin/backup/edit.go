@@ -133,12 +133,15 @@ func adjustQuorum(root conf.Element, c *conf.Config, removed string) (twoNode bo
 		cman.Unset("two_node")
 		cman.Unset("expected_votes")
 	}
-	if disk, found := root.First("quorumd"); found && c.HasWitness() {
+	switch disk, found := root.First("quorumd"); {
+	case !found || c.QuorumDisk == nil:
+	case c.HasWitness() && len(remaining) < 2:
 		disk.Remove()
-	}
-	// Keep the quorum disk's votes below the total of the remaining nodes. Otherwise the nodes would lose
-	// quorum whenever the disk fails.
-	if disk, found := root.First("quorumd"); found && c.QuorumDisk != nil {
+	case c.HasWitness():
+		SetWitnessVotes(disk, len(remaining))
+	default:
+		// Keep the quorum disk's votes below the total of the remaining nodes. Otherwise the nodes would lose
+		// quorum whenever the disk fails.
 		votes := 0
 		for _, n := range remaining {
 			votes += n.Votes
@@ -148,6 +151,16 @@ func adjustQuorum(root conf.Element, c *conf.Config, removed string) (twoNode bo
 		}
 	}
 	return twoNode
+}
+
+// SetWitnessVotes gives the <quorumd> of a witness one vote in a pair, and none with more nodes. Without the attribute,
+// a quorum disk has one vote less than there are nodes.
+func SetWitnessVotes(disk conf.Element, nodes int) {
+	if nodes > 2 {
+		disk.Set("votes", "0")
+	} else {
+		disk.Unset("votes")
+	}
 }
 
 // RemoveWatchdogs removes the watchdog methods, which cannot work with two_node, from the nodes that have another

@@ -103,7 +103,7 @@ func checks() []check {
 		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdogDevice}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},
-		{"outages", outages}, {"witness", witnessStorage}, {"witness", shortLease}, {"witness", mirrorQuorum},
+		{"outages", outages}, {"witness", missingWitness}, {"witness", witnessStorage}, {"witness", shortLease}, {"witness", mirrorQuorum},
 		{mailCheck, mail},
 		// The readiness check is last, because its findings alone can reach maxFindings.
 		{"start guard", startGuard}, {"guest access", guestAccess},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/model/conf"
 )
@@ -38,7 +39,15 @@ func witnessStorage(_ context.Context, h *host, out *notes) error {
 	return nil
 }
 
-// shortLease says why a pair with a witness has the long waits for a lost host.
+// missingWitness advises a witness for three or more nodes. A pair gets that advice with its other risks.
+func missingWitness(_ context.Context, h *host, out *notes) error {
+	if c := h.Conf; len(c.Nodes) > 2 && c.QuorumDisk == nil && setup.CheckWitness(c) == nil {
+		out.advise("ccs --setwitness", "the cluster has no witness; it would expose a fence device that switches off the wrong host, and shorten the failover of a hung host")
+	}
+	return nil
+}
+
+// shortLease says why a cluster with a witness has the long waits for a lost host.
 func shortLease(ctx context.Context, h *host, out *notes) error {
 	if !h.Conf.HasWitness() {
 		return nil

@@ -87,3 +87,17 @@ func TestShortLease(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingWitness(t *testing.T) {
+	three := []conf.Node{{ID: 1, Votes: 1}, {ID: 2, Votes: 1}, {ID: 3, Votes: 1}}
+	for c, want := range map[*conf.Config]bool{
+		{Nodes: three}: true,
+		{Nodes: three, QuorumDisk: &conf.QuorumDisk{Witness: true}}: false,
+		{Nodes: three, Arbiter: &conf.Arbiter{}}:                    false,
+	} {
+		found := examine(t.Context(), Host{Conf: c, Node: &three[0]}, []check{{"witness", missingWitness}}, time.Minute).Findings
+		if advised := strings.Contains(fmt.Sprint(found), "ccs --setwitness"); advised != want {
+			t.Errorf("%+v: findings = %v; want the advice: %v", c, found, want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/wiring"
 )
 
 // World is a real rgmanager.Manager with a simulation of everything around it: the nodes, their services, and
@@ -232,7 +233,15 @@ func (w *World) check() {
 // view sends the current membership to the manager, with a new ring ID.
 func (w *World) view() {
 	w.ring += 4
+	w.proveFencing()
 	w.repeatView()
+}
+
+// proveFencing tells the manager that every fence device switches its own node.
+func (w *World) proveFencing() {
+	if c := w.m.Conf(); len(c.Nodes) > 1 && len(c.FenceDevices) > 0 {
+		w.step(rgmanager.Audited{Node: c.Nodes[0].ID, Audit: wiring.AllTested(c)})
+	}
 }
 
 // repeatView sends the current membership to the manager without changing the ring ID.

@@ -11,7 +11,7 @@ import (
 )
 
 // singletons are the elements that an object names by their tag.
-var singletons = []string{"rm", "cman", "totem", "fence_daemon"}
+var singletons = []string{"rm", "cman", "totem", "fence_daemon", "quorumd"}
 
 // named describes the elements that an object names as KIND:NAME.
 var named = []struct{ kind, parent, tag string }{

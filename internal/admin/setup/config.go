@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/model/conf"
 )
 
@@ -49,12 +50,12 @@ func SafetySettings() []conf.Attr {
 		"outage_timeout", "180", "start_guard", "1")
 }
 
-// Recommended returns the cluster.conf of a new cluster. `witness` is the path of a pair's witness, or empty.
+// Recommended returns the cluster.conf of a new cluster. `witness` is the path of its witness, or empty.
 func Recommended(name string, nodes []Node, witness string) []byte {
 	editor := conf.New("cluster", attrs("name", name, "config_version", "1")...)
 	root := editor.Root()
-	if len(nodes) == 2 {
-		setQuorum(root, witness)
+	if len(nodes) > 1 {
+		setQuorum(root, len(nodes), witness)
 	}
 	root.Add("totem", attrs("token", "3000")...)
 	root.Add("fence_daemon", attrs("post_join_delay", "300")...)
@@ -150,7 +151,7 @@ func watchdogDevice(root conf.Element) conf.Element {
 }
 
 // WithNode adds a node to the cluster.conf `text`, whose parsed form is c, and increments config_version. A pair
-// that gets a third node loses its witness, two_node and its fence delay, and gets the watchdog as a second method.
+// that gets a third node loses two_node, its fence delay and its witness's vote, and gets the watchdog as a second method.
 // A single node becomes a pair with `witness`, as in Recommended.
 func WithNode(text []byte, c *conf.Config, n Node, witness string) ([]byte, error) {
 	editor, err := conf.Edit("cluster.conf", text)
@@ -173,17 +174,22 @@ func WithNode(text []byte, c *conf.Config, n Node, witness string) ([]byte, erro
 		return nil, errTaken(n)
 	}
 	addNode(root, n, id)
-	all, wasPair := nodes.All("clusternode"), c.TwoNode || c.HasWitness()
+	all, wasPair := nodes.All("clusternode"), c.TwoNode || c.WitnessVotes()
 	unsetInCman(root, "two_node", "expected_votes")
 	switch {
 	case len(all) == 2:
-		setQuorum(root, witness)
+		setQuorum(root, 2, witness)
 		if witness == "" {
 			all = nil
 		}
 	case wasPair:
-		removeAll(root, "quorumd")
-		unsetInCman(root, "stale_state", "quorum_dev_poll")
+		if disk, found := root.First("quorumd"); found && c.HasWitness() {
+			backup.SetWitnessVotes(disk, len(all))
+		} else {
+			removeAll(root, "quorumd")
+			unsetInCman(root, "quorum_dev_poll")
+		}
+		unsetInCman(root, "stale_state")
 		nodes.Walk(func(device conf.Element) { device.Unset("delay") })
 	default:
 		all = all[len(all)-1:]

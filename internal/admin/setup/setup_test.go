@@ -106,7 +106,7 @@ func TestWithWitness(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		string(Recommended("alpha", nodes(3), "")):                           "for two nodes",
+		string(Recommended("alpha", nodes(1), "")):                           "for two or more nodes",
 		strings.Replace(pair("/w"), ` witness="1"`, "", 1):                   "has a quorum disk",
 		strings.Replace(pair("/w"), `nodeid="1"`, `nodeid="1" votes="2"`, 1): "one vote",
 		strings.Replace(pair(""), `nodeid="1"`, `nodeid="17"`, 1):            "node IDs up to 16",

@@ -203,7 +203,7 @@ func remove(ctx context.Context, r Request) error {
 			return nil
 		case err != nil:
 			return err
-		case contents.Header.Label != r.Owner.Label():
+		case !r.Owner.created(contents.Header.Label):
 			return errors.New("ccs did not create it for these nodes")
 		}
 		if err = checkIdle(ctx, r.Path, contents); err == nil {

@@ -1,5 +1,5 @@
-// Package witness chooses, proves and creates the witness of a pair. ccs runs a [Pair], which sends each [Request]
-// to a ccs process on one of the two hosts.
+// Package witness chooses, proves and creates the witness of a cluster. ccs runs [Hosts], which sends each [Request]
+// to a ccs process on one of the hosts.
 package witness
 
 import (
@@ -73,6 +73,11 @@ func (o Owner) owns(label string) bool {
 	return label == o.Label() || o.Configured && !ofAnother
 }
 
+// created reports whether ccs has written a label for this cluster. Nodes may have joined or left since.
+func (o Owner) created(label string) bool {
+	return label == o.Label() || o.Configured && strings.HasPrefix(label, labelPrefix+o.Cluster+" ")
+}
+
 // fileName returns the name of the witness in a directory.
 func (o Owner) fileName() string {
 	return "fangnetz-" + strings.ReplaceAll(o.Cluster, "/", "_") + ".witness"
@@ -112,7 +117,7 @@ func (h Host) Do(ctx context.Context, r Request) Reply {
 		case Remove:
 			err = remove(ctx, r)
 		default:
-			err = errors.New("unknown request; install the same release on both hosts")
+			err = errors.New("unknown request; install the same release on all hosts")
 		}
 		return reply, err
 	})

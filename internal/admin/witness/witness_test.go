@@ -21,7 +21,7 @@ import (
 
 // rig is the hosts n1 and n2, which have their own system files and mount one share.
 type rig struct {
-	Pair
+	Hosts
 	t     *testing.T
 	share string
 	hosts map[string]Host
@@ -32,7 +32,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, share: t.TempDir(), hosts: map[string]Host{"n1": {t.TempDir()}, "n2": {t.TempDir()}}}
 	r.redirect = func(_, path string) string { return path }
-	r.Pair = Pair{Owner: Owner{Cluster: "a", Nodes: []string{"n1", "n2"}}, Ask: func(ctx context.Context, node string, q Request) Reply {
+	r.Hosts = Hosts{Owner: Owner{Cluster: "a", Nodes: []string{"n1", "n2"}}, Ask: func(ctx context.Context, node string, q Request) Reply {
 		if q.Op != Inspect {
 			q.Path, q.Scratch = r.redirect(node, q.Path), r.redirect(node, q.Scratch)
 		}

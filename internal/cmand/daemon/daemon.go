@@ -179,6 +179,8 @@ type Options struct {
 	SetOutdated func(outdated bool)
 	// SetRank tells the quorum disk this node's rank in a split, and Manager.SoleIn and PeerDown. It does not block.
 	SetRank func(rank cluster.SplitRank, soleIn uint64, peerDown bool)
+	// SetCutOff tells the witness whether a local service has lost its uplink. It does not block.
+	SetCutOff func(bool)
 	// EndClaim tells the quorum disk that a node is off, and reports whether it waited for that node.
 	EndClaim func(context.Context, cluster.NodeID) bool
 	// Keep carries out a local.Keep. It does not block, and is nil without a Watchdog.

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// An administrator's override claims that an absent node is off. A proven BMC or the witness of a pair can disprove that.
+// An administrator's override claims that an absent node is off. A proven BMC or the witness can disprove that.
 
 // pulseMargin allows for delays in qdiskd.
 const pulseMargin = 5 * time.Second
@@ -20,14 +20,14 @@ const pulseMargin = 5 * time.Second
 // pulsePatience limits the wait for a slow witness, so that the refusal arrives before cman_tool gives up.
 const pulsePatience = 20 * time.Second
 
-// stillWrites reports whether the other node of a pair keeps writing to the witness. It waits until the heartbeat of a
+// stillWrites reports whether a node keeps writing to the witness. It waits until the heartbeat of a
 // node that was just switched off would have ended. A witness that is unreadable for a lease shows no heartbeat.
-func stillWrites(ctx context.Context, w Witness, c *conf.Config) bool {
+func stillWrites(ctx context.Context, w Witness, c *conf.Config, node cluster.NodeID) bool {
 	if !c.HasWitness() {
 		return false
 	}
 	end := time.Now().Add(c.QuorumDisk.Timeout + c.QuorumDisk.Interval + pulseMargin)
-	for pulse := w.Pulse(ctx); pulse.Beats; pulse = w.Pulse(ctx) {
+	for pulse := w.Pulse(ctx, node); pulse.Beats; pulse = w.Pulse(ctx, node) {
 		if wait.Sleep(ctx, deviceInterval) != nil || time.Now().After(end.Add(pulse.Lag)) {
 			return true
 		}
@@ -47,7 +47,7 @@ func (f *fenceCommands) checkOff(ctx context.Context, c *conf.Config, node conf.
 	var refusal error
 	if f.hasPower(ctx, c, node.ID) {
 		refusal = &wire.Refusal{Code: wire.NotWaiting, Message: "the BMC of " + node.Name + " reports it on; switch that node off first, or run fence_node " + node.Name}
-	} else if stillWrites(ctx, f.witness, c) {
+	} else if stillWrites(ctx, f.witness, c, node.ID) {
 		refusal = disproved(wire.NotWaiting, node.Name)
 	}
 	member := false
@@ -75,26 +75,32 @@ func (f *fenceCommands) hasPower(ctx context.Context, c *conf.Config, id cluster
 // `alone` is set if the change gives it quorum by its own vote.
 func (q *voting) checkPeerOff(ctx context.Context, alone bool) error {
 	var c *conf.Config
-	var absent cluster.NodeID
+	var absent cluster.NodeIDs
 	var quorate bool
 	look := func() {
-		c, absent, quorate = q.conf(), 0, q.core.Manager() != nil && q.core.Manager().Quorate
+		c, absent, quorate = q.conf(), nil, q.core.Manager() != nil && q.core.Manager().Quorate
 		for _, n := range c.Nodes {
 			if n.ID != q.self && !q.core.View().Online.Has(n.ID) {
-				absent = n.ID
+				absent = absent.With(n.ID)
 			}
 		}
 	}
 	if !q.query(ctx, look) {
 		return errStopping
 	}
+	if overrides := alone || !quorate; !overrides {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, pulsePatience)
 	defer cancel()
-	switch overrides := absent != 0 && (alone || !quorate); {
-	case !overrides || !stillWrites(ctx, q.witness, c):
-		return nil
-	case ctx.Err() != nil:
-		return &wire.Refusal{Code: wire.Invalid, Message: "the witness is slow or has just failed, and its last read showed " + c.NodeName(absent) + " running; try again in a minute"}
+	for _, id := range absent {
+		switch {
+		case !stillWrites(ctx, q.witness, c, id):
+		case ctx.Err() != nil:
+			return &wire.Refusal{Code: wire.Invalid, Message: "the witness is slow or has just failed, and its last read showed " + c.NodeName(id) + " running; try again in a minute"}
+		default:
+			return disproved(wire.Invalid, c.NodeName(id))
+		}
 	}
-	return disproved(wire.Invalid, c.NodeName(absent))
+	return nil
 }

@@ -27,13 +27,13 @@ func (v verifiedRunner) Method(ctx context.Context, c *conf.Config, node cluster
 	if defect != "" {
 		return []cluster.Attempt{{Method: method.Name, Device: method.Devices[0].Name, Error: defect}}, errors.New(defect)
 	}
-	before := v.witness.Pulse(ctx)
+	before := v.witness.Pulse(ctx, node)
 	tried, err := v.FenceRunner.Method(ctx, c, node, index, selfFence)
 	if mustFallSilent := err == nil && node != v.self && c.KindOf(method) == conf.FencePower; !mustFallSilent {
 		return tried, err
 	}
 	end := time.Now().Add(c.RingTimeout())
-	for pulse := v.witness.Pulse(ctx); pulse.Continues(before); pulse = v.witness.Pulse(ctx) {
+	for pulse := v.witness.Pulse(ctx, node); pulse.Continues(before); pulse = v.witness.Pulse(ctx, node) {
 		if time.Now().After(end.Add(pulse.Lag)) {
 			tried[len(tried)-1].Error = cluster.StillWrites
 			return tried, errors.New(cluster.StillWrites)

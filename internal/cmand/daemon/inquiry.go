@@ -49,7 +49,7 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 	case x.Blocks(ctx, c.NodeName(a.About), a.ListsStale):
 		// DRBD takes seconds to notice the loss, and would then wait for the whole fencing.
 		ev.Finding = rgmanager.FindingBlocks
-	case x.Witness.Pulse(ctx).Beats: // only an "off" could add anything
+	case x.Witness.Pulse(ctx, a.About).Beats: // only an "off" could add anything
 		patience = stragglerTime
 	}
 	if a.Outside {
@@ -63,8 +63,8 @@ func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Con
 		}
 		if power.off {
 			ev.Finding = rgmanager.FindingOff
-		} else if a.Outside && x.Witness.Pulse(ctx).Beats {
-			ev.Finding = rgmanager.FindingAlive
+		} else if a.Outside {
+			ev.TakePulse(x.Witness.Pulse(ctx, a.About))
 		}
 	}
 	if ctx.Err() != nil {

@@ -94,6 +94,6 @@ func TestAWatchdogGivesNoAnswer(t *testing.T) {
 // noWitness shows no heartbeat.
 type noWitness struct{ Witness }
 
-func (noWitness) Pulse(context.Context) cluster.Pulse { return cluster.Pulse{} }
+func (noWitness) Pulse(context.Context, cluster.NodeID) cluster.Pulse { return cluster.Pulse{} }
 
 func neverBlocks(context.Context, string, bool) bool { return false }

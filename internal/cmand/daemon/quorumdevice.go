@@ -28,6 +28,7 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 				if m != nil && m.Quorate {
 					d.o.SetRank(m.SplitRank(d.self), m.SoleIn(), m.PeerDown())
 				}
+				d.o.SetCutOff(d.core.CutOff())
 				d.o.EpochStore.SetQuorateIn(d.core.QuorateIn())
 				d.o.EpochStore.RaiseSerial(d.core.StoredSerial())
 			})

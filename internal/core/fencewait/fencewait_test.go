@@ -19,7 +19,7 @@ func config(fail, join, outage time.Duration) *conf.Config {
 
 func TestNext(t *testing.T) {
 	rhcs, patient, setup, pair, twoNode := config(0, 6*s, 0), config(5*s, 300*s, 0), config(0, 300*s, 180*s), config(0, 300*s, 180*s), config(0, 300*s, 0)
-	pair.QuorumDisk, twoNode.TwoNode = &conf.QuorumDisk{Witness: true}, true
+	pair.QuorumDisk, twoNode.TwoNode = &conf.QuorumDisk{Witness: true, Votes: 1}, true
 	unreached, watchdogOnly := Marks{Unreached: true}, Marks{WatchdogOnly: true}
 	covered := map[Trigger]bool{}
 	for _, c := range []struct {
@@ -75,7 +75,7 @@ func TestNext(t *testing.T) {
 
 func TestWait(t *testing.T) {
 	patient, setup, pair := config(5*s, 300*s, 0), config(0, 300*s, 180*s), config(0, 300*s, 180*s)
-	pair.QuorumDisk = &conf.QuorumDisk{Witness: true}
+	pair.QuorumDisk = &conf.QuorumDisk{Witness: true, Votes: 1}
 	for _, c := range []struct {
 		name    string
 		trigger Trigger

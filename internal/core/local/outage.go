@@ -108,25 +108,32 @@ func (c *Core) renewKeep(sent time.Time) {
 	}
 }
 
-// followShortLease ends outage_timeout for a node of a pair whose short lease has lapsed. That node has no VMs any more.
+// followShortLease ends outage_timeout for a node whose short lease has lapsed, because that node has no VMs any more. It
+// also ends the grace of a node that is overdue, if only that node can be cut off.
 func (c *Core) followShortLease() {
 	lease, m := c.device.ShortLease(), c.replica.Manager()
 	if lease.Lapsed && c.Keeps(c.now) {
 		c.keep(c.now)
 	}
-	if m == nil || !lease.Peer.Lapsed || c.unsaved != nil {
+	if m == nil || c.unsaved != nil {
 		return
 	}
-	for _, n := range c.Conf().Nodes {
-		if m.Spares(n.ID) {
-			c.multicast(rgmanager.Inquired{Op: m.Nodes[n.ID].Victim.Inquiry, About: n.ID, Finding: rgmanager.FindingLapsed})
+	for _, lost := range lease.Lost {
+		if id := lost.Node; c.Conf().NodeByID(id) != nil && m.Spares(id) && (lost.Lapsed || lost.Overdue && m.AnsweredThroughout(id)) {
+			c.multicast(rgmanager.Inquired{Op: m.Nodes[id].Victim.Inquiry, About: id, Finding: rgmanager.FindingLapsed})
 		}
 	}
 }
 
+// CutOff reports whether a service that may run on this node has lost its uplink. It needs no quorum.
+func (c *Core) CutOff() bool {
+	m := c.replica.Manager()
+	return m != nil && m.LosesUplink(c.local, c.health)
+}
+
 // peerKeepsUntil estimates when a lost node that is still running ends its services. It returns zero if that is unknown.
 func (c *Core) peerKeepsUntil(id cluster.NodeID) time.Time {
-	if at := c.device.ShortLease().Peer.LapsesAt; at != 0 {
+	if at := c.device.ShortLease().Of(id).LapsesAt; at != 0 {
 		return time.Unix(at, 0)
 	}
 	if at, seen := c.outage.shared[id]; seen && c.replica.Manager().Spares(id) {

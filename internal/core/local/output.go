@@ -37,7 +37,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	// Store the configuration and the epochs before acting in the new quorum.
 	if out.Config != "" || out.Epochs.Latest() != 0 {
 		c.persist(Persist{On: c.local, Config: out.Config, Epochs: out.Epochs, Version: c.versionOnDisk(out), Cluster: c.Conf().Name, Members: c.replica.Members(),
-			QuorumDisk: c.Conf().QuorumDisk != nil})
+			QuorumDisk: c.Conf().QuorumDisk != nil && !c.Conf().QuorumDisk.Voteless()})
 	}
 	c.followMaintenance()
 	if out.ConfigActivated {

@@ -14,6 +14,9 @@ import (
 // configured with the wrong outlet. The manager detects the false success if the victim is a member.
 // For a victim outside the membership, the fencing node holds the result back until the
 // victim stops sending on the cluster network. With a witness, its heartbeats there must end too.
+//
+// The power-off of an unproven device (rgmanager/unproven.go) counts if it has ended such heartbeats. Otherwise the
+// result waits for the victim's short lease, if that has one.
 
 // CheckReachable checks whether the victim of a fence operation sends packets.
 type CheckReachable struct {
@@ -98,6 +101,16 @@ func (c *Core) listened(a CheckReachable, l ReachabilityChecked) {
 			result.Attempts[len(result.Attempts)-1].Error = result.Error
 		}
 		c.log(LevelWarn, "fencing failed", "node", a.Victim, "err", result.Error)
+	}
+	switch doubted := result.Error == "" && a.AsksFirst && !result.WasOff; {
+	case !doubted:
+	case l.Pulse.Interrupted(t.pulse):
+		result.WasOff = true
+	case a.Witness && l.Pulse.Ended:
+		result.Witnessed = true
+	case a.Witness && l.Pulse.Leased:
+		c.start(c.task(a, ""))
+		return
 	}
 	delete(c.fencing, a.Op)
 	c.multicast(c.withOrigin(a.Fence, result))

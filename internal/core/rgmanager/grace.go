@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -51,6 +52,7 @@ func (m *Manager) answeredOutside(ev Inquired) {
 	if !ev.DeviceAnswers {
 		v.Asker = m.memberAfter(asker)
 	}
+	m.noteAnswer(v, ev)
 	facts := m.victimFacts(id)
 	facts.PowerUnknown = ev.PowerUnknown
 	m.follow(id, fencewait.Next(ev.trigger(), facts))
@@ -59,6 +61,28 @@ func (m *Manager) answeredOutside(ev Inquired) {
 	} else if cause := m.FenceWait(id).Cause; cause != before {
 		m.note(0, "notice", "not fencing %s yet: %s", m.nodeName(id), cause.Explain())
 	}
+}
+
+// noteAnswer maintains victim.AnsweredSince. A node whose guests have lost their uplink gains nothing by its heartbeats,
+// so its grace counts as if there had been none.
+func (m *Manager) noteAnswer(v *victim, ev Inquired) {
+	if !ev.DeviceAnswers || m.protocol < featureAnyWitness {
+		v.AnsweredSince = 0
+		return
+	}
+	v.AnsweredSince = cmp.Or(v.AnsweredSince, m.Now)
+	if ev.CutOff {
+		v.Silent, v.SilentSince = true, v.AnsweredSince
+	}
+}
+
+// AnsweredThroughout reports whether a continuing quorum has lost a victim, and has reached its fence device ever since.
+// No outage of a switch explains its silence then.
+func (m *Manager) AnsweredThroughout(id cluster.NodeID) bool {
+	v := m.node(id).Victim
+	first := m.conf.Detection() + timing.InquiryPause // Since is the time of the last message before the loss
+	return !v.AtStartup && v.Asker == 0 && v.AnsweredSince != 0 && v.AnsweredSince-v.Since < first.Milliseconds() &&
+		m.FenceWait(id).Cause != fencewait.LoginRejected && m.FenceWait(id).Cause != fencewait.NoPowerStatus
 }
 
 // A node whose link keeps failing is never fenced, so its losses are counted for an alarm.

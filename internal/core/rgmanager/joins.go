@@ -23,7 +23,7 @@ func (m *Manager) noteJoins(ev View, hung bool) {
 
 // dateJoin sets state.JoinedAt from the first timestamp after a join, because a view carries no time.
 func (m *Manager) dateJoin() {
-	if m.JoinedAt == 0 && m.conf.HasWitness() {
+	if m.JoinedAt == 0 && m.conf.WitnessVotes() {
 		m.JoinedAt = m.Now
 	}
 }

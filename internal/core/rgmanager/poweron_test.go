@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/wiring"
 )
 
 // rebooting is a cluster of three in which node 1 has been told to fence node 3.
@@ -28,6 +29,7 @@ func newRebooting(t *testing.T) *rebooting {
 	}
 	r := &rebooting{Manager: m}
 	r.view(1, 2, 3)
+	r.step(Audited{Node: 1, Audit: wiring.AllTested(m.Conf())})
 	r.view(1, 2)
 	if r.fence.Victim != 3 || !r.fence.Split {
 		t.Fatalf("the manager orders %+v; want a split reboot of node3", r.fence)

@@ -69,6 +69,13 @@ func (n *node) reportedPortless(link string) *cluster.Problem {
 	return &n.Health.Problems[i]
 }
 
+// LosesUplink reports whether a report of a node shows a lost uplink of a service that may run there.
+func (m *Manager) LosesUplink(id cluster.NodeID, h cluster.NodeHealth) bool {
+	return slices.ContainsFunc(h.Problems, func(p cluster.Problem) bool {
+		return isLostUplink(&p) && slices.ContainsFunc(m.mayRunOn(id), p.Affects)
+	})
+}
+
 // restartsWithoutUplink reports whether a VM that cannot migrate now would be shut down, and then start on a node that
 // lacks one of its uplinks.
 func (m *Manager) restartsWithoutUplink(s *service) bool {

@@ -29,7 +29,7 @@ func (m *Manager) deviceChangeProblem(next *conf.Config) string {
 		return fmt.Sprintf("Cannot replace the quorum %s in one update. Remove it first, and add the quorum %s in a second update.", was, is)
 	}
 	absent := m.nodesWhere(func(n *node) bool { return !n.isMember() })
-	if len(next.Nodes) == 1 && m.conf.HasWitness() {
+	if len(next.Nodes) == 1 && m.conf.WitnessVotes() {
 		return "" // the absent node is removed, and the last one has quorum by itself
 	}
 	if len(absent) > 0 {

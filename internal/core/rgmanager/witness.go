@@ -48,4 +48,6 @@ func (m *Manager) SoleIn() uint64 {
 }
 
 // PeerDown reports whether the only member of a pair knows that the other node has left or has been fenced.
-func (m *Manager) PeerDown() bool { return m.Quorate && m.anyNode((*node).down) }
+func (m *Manager) PeerDown() bool {
+	return m.Quorate && len(m.conf.Nodes) == 2 && m.anyNode((*node).down)
+}

@@ -1,4 +1,4 @@
-// Package cable finds out whether a direct cable joins two hosts.
+// Package cable counts the cards of a host's cluster links, and finds out whether a direct cable joins two hosts.
 //
 // The hosts greet each other on the cards below their cluster addresses, with a frame that IEEE 802.1Q forbids a switch
 // to forward. Some switches forward it anyway. A greeting on a card that also leads to somebody else reveals such a
@@ -34,7 +34,11 @@ var wires = []string{"", "bond", "team", "veth"}
 type Watcher struct {
 	proofs   atomic.Pointer[[]proof]
 	switched atomic.Bool // a switch has forwarded a greeting
+	cards    atomic.Int64
 }
+
+// Cards returns the number of cards with a carrier below this host's addresses.
+func (w *Watcher) Cards() int { return int(w.cards.Load()) }
 
 type proof struct {
 	address net.IP // this host's address on the cable
@@ -81,6 +85,7 @@ func (w *Watcher) Run(ctx context.Context, cluster string, own func() []net.IP, 
 	for emptied := time.Now(); wait.Sleep(ctx, greetingPause) == nil; {
 		if time.Since(v.inspected) >= inspectPause {
 			v.inspect(own())
+			w.cards.Store(v.cards())
 		}
 		// A frame may have waited since the previous round, however long this process has stalled.
 		arrived := emptied
@@ -140,6 +145,15 @@ func (v *view) inspect(own []net.IP) {
 			v.ports = append(v.ports, portsBelow(links, neighbours, l, ip)...)
 		}
 	}
+}
+
+func (v *view) cards() (n int64) {
+	for _, l := range v.links {
+		if l.Carrier && slices.ContainsFunc(v.ports, func(p port) bool { return p.card == l.Index }) {
+			n++
+		}
+	}
+	return n
 }
 
 func portsBelow(links netlink.Links, neighbours map[int][]string, l netlink.Link, address net.IP) (ports []port) {

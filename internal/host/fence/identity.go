@@ -46,6 +46,14 @@ func (f *Fencer) checkLogin(ctx context.Context, d conf.FenceDevice) error {
 	return nil
 }
 
+// onlyAddress returns the IP address of a BMC. It returns "" if its name has none, or several that the agent may use.
+func onlyAddress(ctx context.Context, host string) string {
+	if all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host); len(all) == 1 {
+		return all[0].Unmap().String()
+	}
+	return ""
+}
+
 // askBMC is BMCIdentity. Without `identify`, it only logs in.
 func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) (cluster.Identity, error) {
 	l := line{agent: d.Agent, attrs: d.Attrs}
@@ -55,11 +63,11 @@ func (f *Fencer) askBMC(ctx context.Context, d conf.FenceDevice, identify bool) 
 		return cluster.Identity{}, nil
 	}
 	var configured cluster.Identity
-	if _, err := netip.ParseAddr(address); err == nil && get("ipport") == "" { // a port may be forwarded to any BMC
-		configured.Address = address
-	}
 	ctx, cancel := context.WithTimeout(ctx, 2*ipmiTime)
 	defer cancel()
+	if identify && get("ipport") == "" { // a port may be forwarded to any BMC
+		configured.Address = onlyAddress(ctx, address)
+	}
 	if l.name() == "fence_redfish" && f.Redfish != nil {
 		err := f.logIn(ctx, d, func(password string) error {
 			uuid, err := f.Redfish(ctx, l.redfishLogin(password, identify))

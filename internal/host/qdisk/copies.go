@@ -38,7 +38,7 @@ func (e *Election) noticeCopy(identity string) bool {
 	e.identity, e.apart = identity, 0
 	if identity != e.paired {
 		e.apart = e.others()
-		e.Withdraw(fmt.Sprintf("the witness votes only after this node has seen %s on it; check that both nodes run and use the same file", nodeList(e.apart)))
+		e.Withdraw(fmt.Sprintf("the witness counts only after this node has seen %s on it; check that all nodes run and use the same file", nodeList(e.apart)))
 	}
 	return true
 }

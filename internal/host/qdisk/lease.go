@@ -9,7 +9,7 @@ import (
 )
 
 // A claim lasts for the lease that its block states. Rivals wait for that lease. With a witness, the node's watchdog
-// also ends the node's workloads when the lease expires, unless the node passes the token with its peer.
+// also ends the node's workloads when the lease expires, unless the node passes the token with a majority.
 
 // lease returns the usual lease. It allows for a settings file of release 0.4, which has no Lease.
 func (e *Election) lease() time.Duration { return max(e.set.Lease, e.set.VoteTimeout) }
@@ -59,6 +59,9 @@ type SilentClaim struct {
 
 // Awaited returns the silent claim for whose lease this node waits, if there is one.
 func (e *Election) Awaited() SilentClaim {
+	if e.set.Voteless() {
+		return SilentClaim{}
+	}
 	for _, id := range (e.others() &^ e.ring.Members).IDs() {
 		if p := &e.peers[id]; !p.corrupt && e.mayVote(p) && p.silent > e.silence() {
 			return SilentClaim{id, p.Beat}

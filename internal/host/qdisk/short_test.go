@@ -128,8 +128,8 @@ func TestShortLeaseCountsFromTheLaterPath(t *testing.T) {
 		w.node(2).hung, w.node(1).silentCmd = true, silentCmand
 		w.pass(1500 * time.Millisecond)
 		w.part()
-		if w.pass(time.Minute); w.node(1).peerContact() < w.node(2).Contact() {
-			t.Errorf("node 1 counts from %v, and node 2 from %v", w.node(1).peerContact(), w.node(2).Contact())
+		if w.pass(time.Minute); w.node(1).peerContact(2) < w.node(2).Contact() {
+			t.Errorf("node 1 counts from %v, and node 2 from %v", w.node(1).peerContact(2), w.node(2).Contact())
 		}
 	}
 }
@@ -161,14 +161,16 @@ func TestCopyOfTheWitnessWithdrawsNoShortLease(t *testing.T) {
 	}
 }
 
-// The offer's times are those of an earlier boot.
-func TestShortLeaseNeedsThisBoot(t *testing.T) {
+// A new process cannot tell how old the last block is.
+func TestShortLeaseNeedsAKnownAge(t *testing.T) {
 	w := newCabledPair(t)
 	w.node(2).hung = true
-	w.node(1).set.Incarnation++
+	n := w.node(1)
+	w.restart(1)
+	w.pass(time.Second)
 	w.part()
-	if w.pass(time.Minute); w.status(1).Peer != (cluster.LostLease{}) {
-		t.Errorf("node 1 relies on %+v", w.status(1).Peer)
+	if w.pass(time.Minute); w.status(1).Lost != nil || !n.holdsAlone() {
+		t.Errorf("node 1 relies on %+v, and holds the witness: %v", w.status(1).Lost, n.holdsAlone())
 	}
 }
 
@@ -196,7 +198,7 @@ func TestLeavingPeerWithdrawsTheShortLease(t *testing.T) {
 
 func TestShortLeaseSaysWhyItIsNotInForce(t *testing.T) {
 	for want, change := range map[string]func(*cabledPair, *node){
-		"not a member":               func(w *cabledPair, _ *node) { w.part() },
+		"too few other nodes":        func(w *cabledPair, _ *node) { w.part() },
 		"cmand does not report":      func(_ *cabledPair, n *node) { n.silentCmd = true },
 		"link is down":               func(w *cabledPair, _ *node) { w.linked = false },
 		"no direct cable":            func(_ *cabledPair, n *node) { n.cable.Direct = false },
@@ -207,14 +209,14 @@ func TestShortLeaseSaysWhyItIsNotInForce(t *testing.T) {
 		"maintenance mode":           func(_ *cabledPair, n *node) { n.SetGuard(Guard{}) },
 		"a virtual machine without":  func(_ *cabledPair, n *node) { n.set.Virtual, n.set.PowerFenced = true, false },
 		"does not confirm the token": func(_ *cabledPair, n *node) { n.oldWatchdog = true },
-		"does not offer":             func(w *cabledPair, _ *node) { w.node(2).cable.Direct = false },
+		"not offered by node 2":      func(w *cabledPair, _ *node) { w.node(2).cable.Direct = false },
 	} {
 		w := newCabledPair(t)
 		change(w, w.node(1))
 		if w.pass(5 * time.Second); w.status(1).InForce || !strings.Contains(w.status(1).Problem, want) {
 			t.Errorf("%+v; want the problem %q", w.status(1), want)
 		}
-		if bound := w.node(1).Contact() != 0; bound != (want == "does not offer") {
+		if bound := w.node(1).Contact() != 0; bound != (want == "not offered by node 2") {
 			t.Errorf("%s: bound: %v", want, bound)
 		}
 	}

@@ -18,7 +18,7 @@ const slowLease, slowMembership = 34 * time.Second, 6600 * time.Millisecond
 
 func newSlowPair(t *testing.T, latency [2]time.Duration) slowPair {
 	return slowPair{newWorld(t, 2, func(q *conf.QuorumDisk) {
-		q.Witness, q.Interval, q.Timeout, q.Lease, q.LoneLease = true, 300*time.Millisecond, 1200*time.Millisecond, slowLease, 5*time.Minute
+		q.Witness, q.Votes, q.Interval, q.Timeout, q.Lease, q.LoneLease = true, 1, 300*time.Millisecond, 1200*time.Millisecond, slowLease, 5*time.Minute
 		q.VoteTimeout, q.SyncTimeout = 3*time.Second, 3*time.Second
 	}), latency}
 }
@@ -64,7 +64,7 @@ func TestPulseOnASlowWitness(t *testing.T) {
 	eachSlowPair(t, func(w slowPair) {
 		var pulse cluster.Pulse
 		silent := func() bool {
-			pulse = w.node(1).Pulse(w.now)
+			pulse = w.node(1).Pulse(w.now, 2)
 			return !pulse.Beats
 		}
 		if took := w.pass(2*time.Minute, silent); !pulse.Beats {

@@ -35,7 +35,7 @@ func storePaired(path string, log *slog.Logger) func(witness string) {
 		for witness := range latest {
 			text, _ := json.Marshal(pairedFile{pairedFormat, witness}) // it cannot fail for this type
 			if err := atomicfile.WriteFile(path, append(text, '\n'), 0o644); err != nil {
-				log.Warn("cannot save that both nodes use this witness; it will not vote if this node boots alone", "err", err)
+				log.Warn("cannot save that all nodes use this witness; it will not count if this node boots while another is down", "err", err)
 			}
 		}
 	}()

@@ -102,7 +102,9 @@ func openWitness(ctx context.Context, dir RunDir, file settingsFile, log *slog.L
 		return nil, err
 	}
 	w := &witnessDrivers{leases: leases, paired: readPaired(file.PairedMark), storePaired: storePaired(file.PairedMark, log)}
-	go watchNetwork(ctx, file.SyncTimeout, file.PeerBMCs, &w.networkFaults)
+	if !file.Voteless() { // only a contest ranks the nodes
+		go watchNetwork(ctx, file.SyncTimeout, file.PeerBMCs, &w.networkFaults)
+	}
 	return w, nil
 }
 

@@ -31,7 +31,7 @@ func (l *loop) renewShort(h heartbeat) {
 }
 
 // pollOrRetract polls. A corosync that hangs stops the token and the heartbeats alike, although the witness works. The
-// last block is then written again without its offer.
+// last block is then written again without its offer and its two paths.
 func (l *loop) pollOrRetract() error {
 	if l.witness == nil {
 		return l.poll(l.ring, l.voting)
@@ -45,9 +45,10 @@ func (l *loop) pollOrRetract() error {
 		case h := <-l.heartbeats:
 			l.finishHeartbeat(h)
 		case <-time.After(timing.Feed):
-			if bound := l.witness.leases.Short().Contact() != 0; bound && !l.inFlight && l.last.Wrote != nil {
+			if bound := l.witness.leases.Short().Contact() != 0; !l.inFlight && l.last.Wrote != nil && (bound || l.last.Wrote.TwoPaths) {
 				own := *l.last.Wrote
-				own.Offer, l.inFlight, l.retracting, l.began = qdisk.Offer{}, true, true, l.now()
+				own.Offer, own.TwoPaths = qdisk.Offer{}, false
+				l.inFlight, l.retracting, l.began = true, true, l.now()
 				go func() { l.heartbeats <- l.beat(&own) }()
 			}
 		}

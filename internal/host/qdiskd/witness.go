@@ -24,6 +24,9 @@ func (s *Supervisor) SetRank(rank cluster.SplitRank, soleIn uint64, peerDown boo
 	s.rank.Store(rank)
 }
 
+// SetCutOff records cluster.Cable.CutOff. The next request passes it on to the process.
+func (s *Supervisor) SetCutOff(cutOff bool) { s.cutOff.Store(cutOff) }
+
 // EndClaim ends the wait for the silent claim of a node that an administrator has found to be off. It reports whether
 // there was such a wait.
 func (s *Supervisor) EndClaim(ctx context.Context, node cluster.NodeID) bool {
@@ -48,14 +51,14 @@ func (s *Supervisor) AwaitEnded(ctx context.Context, node cluster.NodeID, outage
 	}
 }
 
-// Pulse returns what the witness shows of the other node. Without a witness or an answer, it shows nothing. It
-// pauses while that node writes, so that the caller can ask again at once.
-func (s *Supervisor) Pulse(ctx context.Context) cluster.Pulse {
+// Pulse returns what the witness shows of another node. Without a witness or an answer, it shows nothing. It
+// pauses while that node writes or has a lease, so that the caller can ask again at once.
+func (s *Supervisor) Pulse(ctx context.Context, node cluster.NodeID) cluster.Pulse {
 	if q := s.disk(); q == nil || !q.Witness {
 		return cluster.Pulse{}
 	}
-	a, _ := s.ask(ctx, request{})
-	if a.Pulse.Beats {
+	a, _ := s.ask(ctx, request{About: node})
+	if a.Pulse.Beats || a.Pulse.Leased {
 		_ = wait.Sleep(ctx, endedPoll)
 	}
 	return a.Pulse

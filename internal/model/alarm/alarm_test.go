@@ -93,8 +93,11 @@ func TestLostQuorumExplainsOfflinePeers(t *testing.T) {
 func TestWitnessIsNoQuorumDisk(t *testing.T) {
 	f := alarmtest.With(alarm.DeviceOffline)
 	f.Status.Device.Disk.Witness = true
-	if got := alarm.List(f)[0].Text; got != "the witness /w does not vote" {
-		t.Errorf("the text is %q", got)
+	for votes, want := range []string{"the witness /w is offline", "the witness /w does not vote"} {
+		f.Status.Device.Votes = votes
+		if got := alarm.List(f)[0]; got.Text != want || strings.Contains(got.Action, "stop all services") != (votes == 1) {
+			t.Errorf("with %d votes, the alarm is %+v", votes, got)
+		}
 	}
 }
 

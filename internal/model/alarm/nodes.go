@@ -125,6 +125,9 @@ func (l *lister) quorumDevice() {
 		a := add(code, title+state+", and has never worked on this node: "+d.Problem)
 		a.Action, a.Command = "Remove <quorumd>, or provide the disk. Until then, two_node applies and fencing decides a split.", "mkqdisk -L"
 		return
+	case !d.Voting && d.Voteless():
+		a := add(DeviceOffline, title+" is offline: "+d.Problem)
+		a.Action, a.Explained = "Repair it. Quorum does not depend on it, but a failover takes longer without it.", !l.Quorate
 	case !d.Voting:
 		votesForOthers := !l.Quorate && d.Disk != nil && d.Disk.Rivalled
 		add(DeviceOffline, title+" does not vote: "+d.Problem).Explained = votesForOthers

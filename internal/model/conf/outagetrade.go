@@ -15,7 +15,12 @@ const ChangeOutageTimeout = "ccs --change rm outage_timeout=SECONDS"
 // WatchdogFailover returns the time from a node's loss of power until fence_watchdog succeeds, if its watchdog device
 // has the configured timeout.
 func (c *Config) WatchdogFailover() time.Duration {
-	return c.Totem.Token + timing.Derive(c.Timing()).Consensus + c.WatchdogWait()
+	return c.Detection() + c.WatchdogWait()
+}
+
+// Detection returns the time from a node's last packet until corosync has formed a membership without it.
+func (c *Config) Detection() time.Duration {
+	return c.Totem.Token + timing.Derive(c.Timing()).Consensus
 }
 
 // WatchdogWait is the part of WatchdogFailover that follows the detection of the loss.
@@ -64,19 +69,34 @@ func (c *Config) OutageTrade() string {
 	if byWatchdog {
 		text += fmt.Sprintf("; if %s, its guests restart after %.0f s", failure, c.WatchdogFailover().Round(time.Second).Seconds())
 	}
-	if c.HasWitness() && c.HasSecondLink() && c.Totem.Token <= timing.ShortOutage {
+	if c.HasWitness() && c.Totem.Token <= timing.ShortOutage {
 		text += c.shortLeaseTrade()
 	}
 	return text
 }
 
-// shortLeaseTrade continues OutageTrade. Only the running cluster knows its cables and watchdogs.
+// shortLeaseTrade continues OutageTrade. Only the running cluster knows its cards, cables and watchdogs.
 func (c *Config) shortLeaseTrade() string {
 	atReadAfter := func(d time.Duration) float64 { return (d + 2*c.QuorumDisk.Interval).Round(time.Second).Seconds() }
-	return fmt.Sprintf("; if a cluster link is a direct cable, the short lease replaces these failover times, unless cmand doctor says otherwise"+
-		"; a host then keeps its guests for %.0f s without both that cable and the witness"+
+	ended := timing.ShortEnded(c.WatchdogTimeout)
+	if c.QuorumDisk.Voteless() { // the survivors count from their new membership
+		ended += c.Detection()
+	}
+	var condition, path string
+	switch {
+	case c.QuorumDisk.Independent:
+		path = "the cluster network"
+	case c.WitnessVotes() && c.HasSecondLink():
+		condition, path = "if a cluster link is a direct cable, ", "that cable"
+	case len(c.FencedOnlyByWatchdog()) == len(c.Nodes):
+		return ""
+	default:
+		return fmt.Sprintf("; a host with two network cards that loses both the cluster and the witness is fenced after %.0f s", atReadAfter(timing.ShortLapse))
+	}
+	return fmt.Sprintf("; %sthe short lease replaces these failover times, unless cmand doctor says otherwise"+
+		"; a host then keeps its guests for %.0f s without both %s and the witness"+
 		"; it is fenced after %.0f s by its fence device, or after %.0f s by its hardware watchdog",
-		timing.ShortOutage.Seconds(), atReadAfter(timing.ShortLapse), atReadAfter(timing.ShortEnded(c.WatchdogTimeout)))
+		condition, timing.ShortOutage.Seconds(), path, atReadAfter(timing.ShortLapse), atReadAfter(ended))
 }
 
 // ShortestWatchdogFailover returns the limit to which a lower outage_timeout can shorten WatchdogFailover.

@@ -107,11 +107,9 @@ func (c *Config) CouldFormQuorum(nodes cluster.NodeIDs) bool {
 	return len(nodes) > 0 && (c.TwoNode || c.VotesOf(nodes)+c.Device().Votes >= c.Majority())
 }
 
-// DoubtsUnprovenFencing reports whether a power-off by an unproven device waits for the victim's own deadline. A witness
-// shows such a mistake by itself. Without outage_timeout, another pair fails over at once, as in RHCS.
-func (c *Config) DoubtsUnprovenFencing() bool {
-	return !c.TwoNode && !c.HasWitness() && (len(c.Nodes) > 2 || c.OutageTimeout > 0)
-}
+// DoubtsUnprovenFencing reports whether a power-off by an unproven device waits for the victim's own deadline. With
+// two_node, a node keeps its quorum and has no deadline.
+func (c *Config) DoubtsUnprovenFencing() bool { return !c.TwoNode }
 
 // HasNodeMajority reports whether the given nodes have more votes than all other nodes together.
 func (c *Config) HasNodeMajority(nodes cluster.NodeIDs) bool {

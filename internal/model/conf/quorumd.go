@@ -39,10 +39,12 @@ type QuorumDisk struct {
 	Lease       time.Duration // how long a node keeps the disk's votes after its last heartbeat; at least VoteTimeout
 	SyncTimeout time.Duration // how long a new membership waits for the vote: the token timeout
 
-	// Witness is <quorumd witness>, a Fangnetz extension for pairs. The leases are 0 without it.
+	// Witness is <quorumd witness>, a Fangnetz extension. The leases are 0 without it.
 	Witness   bool
-	LoneLease time.Duration // replaces Lease while a node holds the votes alone
+	LoneLease time.Duration // replaces Lease while a node of a pair holds the votes alone
 	RingLease time.Duration // see timing.RingLease
+	// Independent declares that the storage of the witness does not depend on the switches of the cluster network.
+	Independent bool `json:",omitempty"`
 
 	Heuristics       []Heuristic
 	HeuristicTimeout time.Duration

@@ -47,6 +47,7 @@ func (r *reader) config() (*Config, Faults) {
 	r.dlm(root, &c)
 	r.unread(root)
 	r.manager(r.one(root, "rm"), &c)
+	c.deriveLeases()
 	c.Secrets = r.d.secrets()
 	r.faults.Sort()
 	return &c, r.faults

@@ -68,7 +68,8 @@ var clusterRules = []Rule{
 		Attrs: []Attribute{
 			{"label", Text, "", "", "Label that mkqdisk wrote. All block devices are searched for it. It overrides device.", RHCS},
 			{"device", Text, "", "", "Path of the disk or file, the same on all nodes.", RHCS},
-			{"witness", Flag, "", "0", "The disk is the witness of a pair. A lone node keeps its vote through a restart of the storage, a node that has lost its network loses a split, and fence_watchdog needs less time. The witness votes only after both nodes have seen each other on it.", Extension},
+			{"witness", Flag, "", "0", "The disk is a witness: a node that writes to it counts as alive, and one that falls silent is fenced sooner. It has one vote in a pair, and needs votes=\"0\" with three or more nodes.", Extension},
+			{"independent", Flag, "", "0", "Declares that the storage of the witness does not depend on the switches of the cluster network. The hosts then use the short lease without a direct cable. If that is false, one reboot of a switch restarts every guest.", Extension},
 			{"votes", Number, "votes", "", "Votes of the disk. The default is one less than the number of nodes, so that a single node can keep quorum.", RHCS},
 			{"interval", Number, "s", "", "Time between heartbeats; at most a quarter of the token is used. The default is 1, or a tenth of the token if that is less.", RHCS},
 			{"tko", Number, "cycles", "", "Missed heartbeats after which a node is down; minimum 3. The default fills just under half of the token, and is at least 4.", RHCS},

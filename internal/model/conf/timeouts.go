@@ -73,7 +73,7 @@ func (r *reader) checkTimeouts(totem *etree.Element, c *Config) {
 // not get slower, and all releases derive the same timeouts. It must therefore end before the node kills its VMs.
 func (c *Config) DiskStall() time.Duration {
 	q := c.QuorumDisk
-	if q == nil || q.Lease <= q.VoteTimeout {
+	if q == nil || q.Voteless() || q.Lease <= q.VoteTimeout {
 		return 0
 	}
 	return min(q.Lease, q.VoteTimeout+c.InquorateTimeout/2+stallMargin)

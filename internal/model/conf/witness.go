@@ -12,21 +12,48 @@ import (
 // minWatchdogTimeout is the lowest <rm watchdog_timeout>.
 const minWatchdogTimeout = 2 * time.Second
 
-// HasWitness reports whether the cluster is a pair whose quorum disk is a witness.
+// maxRingLease is the longest lease that the watchdog process accepts.
+const maxRingLease = 24 * time.Hour
+
+// HasWitness reports whether the quorum disk is a witness.
 func (c *Config) HasWitness() bool { return c.QuorumDisk != nil && c.QuorumDisk.Witness }
+
+// WitnessVotes reports whether the cluster is a pair with a witness. The witness of more nodes has no vote.
+func (c *Config) WitnessVotes() bool { return c.HasWitness() && !c.QuorumDisk.Voteless() }
+
+// Voteless reports whether the disk is the witness of three or more nodes.
+func (q *QuorumDisk) Voteless() bool { return q.Witness && q.Votes == 0 }
 
 // witness reads <quorumd witness>. Where it cannot apply, the device remains an ordinary quorum disk.
 func (r *reader) witness(e *etree.Element, q *QuorumDisk, c *Config) {
 	r.flag(e, "witness", &q.Witness)
-	oneVoteEach := q.Votes == 1 && !slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Votes != 1 })
+	r.flag(e, "independent", &q.Independent)
+	wanted := q.Witness
+	q.Witness = false
 	switch {
-	case !q.Witness:
-	case len(c.Nodes) != 2 || !oneVoteEach:
-		r.ignore(e, "witness", "witness is ignored: it needs two nodes, and one vote for each node and for quorumd")
-		q.Witness = false
+	case !wanted:
+	case slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Votes != 1 }):
+		r.ignore(e, "witness", "witness is ignored: it needs one vote for each node")
+	case len(c.Nodes) == 2 && q.Votes != 1:
+		r.ignore(e, "witness", "witness is ignored: the witness of a pair has one vote; remove the votes attribute")
+	case len(c.Nodes) > 2 && q.Votes != 0:
+		r.ignore(e, "witness", `witness is ignored: the witness of %d nodes has no vote; set votes="0"`, len(c.Nodes))
 	case q.Optional:
 		r.ignore(e, "witness", "witness is ignored, because two_node is set; remove two_node and expected_votes")
-		q.Witness = false
+	default:
+		q.Witness = true
+	}
+	if q.Independent && !q.Witness {
+		r.ignore(e, "independent", "independent is ignored, because the disk is not a witness")
+	}
+}
+
+// deriveLeases sets the leases of a witness. It needs the timeouts of <rm>.
+func (c *Config) deriveLeases() {
+	switch q := c.QuorumDisk; {
+	case !c.HasWitness():
+	case q.Voteless(): // the loss of this witness must end nothing earlier than the loss of quorum does
+		q.RingLease = min(timing.Derive(c.Timing()).Watchdog, maxRingLease)
 	default:
 		q.LoneLease = timing.LoneLease(q.Lease, c.FenceDaemon.PostJoinDelay)
 		q.RingLease = timing.RingLease(c.Timing(), q.Lease)

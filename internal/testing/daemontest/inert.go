@@ -43,6 +43,7 @@ func inertOptions() daemon.Options {
 		Validate:         checkFile,
 		Objections:       func(context.Context, *conf.Document) []string { return nil },
 		SetOutdated:      func(bool) {},
+		SetCutOff:        func(bool) {},
 		SetRank:          func(cluster.SplitRank, uint64, bool) {},
 		EndClaim:         func(context.Context, cluster.NodeID) bool { return false },
 		Device:           func(context.Context) *cluster.QuorumDevice { return nil },
@@ -102,7 +103,7 @@ func (inert) Epoch(context.Context) (cluster.EpochStamp, error) {
 func (inert) StoreEpoch(context.Context, cluster.EpochStamp) error { return nil }
 func (inert) RaiseSerial(int64)                                    {}
 func (inert) SetQuorateIn(uint64)                                  {}
-func (inert) Pulse(context.Context) cluster.Pulse                  { return cluster.Pulse{} }
+func (inert) Pulse(context.Context, cluster.NodeID) cluster.Pulse  { return cluster.Pulse{} }
 
 func (inert) AwaitEnded(ctx context.Context, _ cluster.NodeID, _ time.Duration) error {
 	<-ctx.Done()

@@ -174,7 +174,7 @@ func (q qdiskd) AwaitEnded(ctx context.Context, _ cluster.NodeID, outage time.Du
 	return nil
 }
 
-func (q qdiskd) Pulse(context.Context) (p cluster.Pulse) {
+func (q qdiskd) Pulse(context.Context, cluster.NodeID) (p cluster.Pulse) {
 	time.Sleep(100 * time.Millisecond) // cmand asks again as soon as it has the answer
 	q.with(q.id, func(own, other *witnessBlock) {
 		p.Lag = 2 * own.latency

@@ -63,7 +63,7 @@ func NewDevice(seed uint64) *Schedule {
 // grantVote reports whether the device votes for a ring that needs it.
 func (s *Sim) grantVote(r *ring) bool {
 	if s.set.hasWitness() {
-		return s.witnessVotes(r)
+		return s.set.witnessVotes() && s.witnessVotes(r)
 	}
 	d := &s.quorumDevice
 	taken := d.holder != nil && d.holder != r && !d.holder.torn && d.holder.quorate && d.holder.hosts[0].ring == d.holder

@@ -209,7 +209,7 @@ var exemptions = []exemption{
 			last := s.listed()[0]
 			realPair := s.set.twoNode && (s.set.file != "" || s.set.implied)
 			cannotTell := realPair && s.conf().WaitsIfStale() && last.proc != nil && last.proc.core.Manager().Stale.Waits()
-			return s.anyGone() && (cannotTell || s.set.hasWitness() && !s.witnessAccepts(last))
+			return s.anyGone() && (cannotTell || s.set.witnessVotes() && !s.witnessAccepts(last))
 		},
 	}, {
 		name: "overruled-node-list", from: []check{i10Member},
@@ -364,10 +364,10 @@ var exemptions = []exemption{
 		ends:   whenWhole,
 		applies: func(s *Sim, c subject) bool {
 			restored := func(id cluster.NodeID) bool {
-				return s.host(id).diskReplaced && (!s.set.hasWitness() || s.witnessOutdated())
+				return s.host(id).diskReplaced && (!s.set.witnessVotes() || s.witnessOutdated())
 			}
 			// Maintenance mode waits for the stamp, unless the witness has failed.
-			awaitedStamp := s.set.hasWitness() && c.host != nil && c.host.disarmed && !c.host.unwitnessed
+			awaitedStamp := s.set.witnessVotes() && c.host != nil && c.host.disarmed && !c.host.unwitnessed
 			// Nor does it begin if one restored node could outvote the members.
 			outvoted := c.inMaintenance && s.outvotesRestore()
 			return !awaitedStamp && !outvoted && (until(restoredMajority)(s, c) || slices.ContainsFunc(c.quorum, restored))
@@ -453,7 +453,7 @@ var exemptions = []exemption{
 		reason: "A restored node lacks only records that were acknowledged later than 2 s before the last quorate heartbeat on the witness.",
 		ends:   "when the peer joins, or the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool {
-			untraceable := s.set.hasWitness() && s.untraceable[c.service] == s.acknowledgedTPM[c.service]
+			untraceable := s.set.witnessVotes() && s.untraceable[c.service] == s.acknowledgedTPM[c.service]
 			return untraceable && !s.quorumHasAcknowledged(c.host, c.service)
 		},
 	}, {

@@ -97,17 +97,17 @@ func (k strike) String() string    { return fmt.Sprintf("%s:%d", k.name, k.node)
 func (k strike) hits(h *host) bool { return k.node == 0 || k.node == int(h.ID) }
 func (k strike) ends() int64       { return k.at + 1000*cmp.Or(k.seconds, 1<<30) }
 
-// commands fills in a template for a node of a cluster. Only a pair has a witness.
+// commands fills in a template for a node of a cluster.
 func commands(template string, node, nodes int) (lines []string) {
 	var all []string
 	for i := range nodes {
 		all = append(all, fmt.Sprint("node", i+1))
 	}
 	own := max(node, 1) - 1
-	words := strings.NewReplacer("ALL", strings.Join(all, " "), "EVERY", "vm:"+strings.Join(allVMs[:nodes], " vm:"),
+	words := strings.NewReplacer("ALL", strings.Join(all, " "), "EVERY", "vm:"+strings.Join(allVMs[:min(nodes, len(allVMs))], " vm:"),
 		"N", all[own], "P", all[(own+1)%nodes], "VM", "vm:"+allVMs[own])
 	for line := range strings.SplitSeq(words.Replace(template), "; ") {
-		if line == "" || nodes > 2 && strings.HasPrefix(line, "witness") {
+		if line == "" {
 			continue
 		}
 		for _, other := range slices.Delete(slices.Clone(all), own, own+1) {

@@ -32,7 +32,9 @@ func (s *Sim) fenceBegun(p *process, a rgmanager.Fence) {
 		}
 		waited := (s.now - since) / 1000
 		d := p.core.Conf().FenceDaemon
-		if p.core.Conf().OutageTimeout > 0 && s.host(a.Victim).offAt != 0 && s.host(a.Victim).offAt >= since-agentPatience {
+		victim := s.host(a.Victim)
+		foundOff := !victim.powered || victim.offAt != 0 && victim.offAt >= since-agentPatience
+		if p.core.Conf().OutageTimeout > 0 && foundOff {
 			continue // "off" ends any wait
 		}
 		if f.Node == a.Victim && f.Attempts == 0 && len(f.Tried) == 0 && waited < int64(min(d.PostFailDelay, d.PostJoinDelay).Seconds())-1 {

@@ -211,7 +211,7 @@ func (s *Sim) lostForGood() bool {
 				left = left.With(n.ID)
 			}
 		}
-		if c.HasWitness() {
+		if c.WitnessVotes() {
 			return len(left) == 0
 		}
 		return len(left) < len(c.Nodes) && (c.VotesOf(left) < c.Quorum(left, c.Expected(nil)) || !c.QuorumCounts(left))

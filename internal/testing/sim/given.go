@@ -18,7 +18,7 @@ const serviceAttrs = "name autostart domain exclusive recovery max_restarts rest
 // applied lists the attributes that the simulation applies, by element. Those of a fence device only select it.
 var applied = map[string]string{
 	"cluster": "name config_version", "cman": "two_node expected_votes stale_state quorum_dev_poll", "totem": "token consensus",
-	"quorumd": "label device witness", "arbiter": "host algorithm", "fence_daemon": "post_fail_delay post_join_delay override_time",
+	"quorumd": "label device witness votes independent", "arbiter": "host algorithm", "fence_daemon": "post_fail_delay post_join_delay override_time",
 	"clusternodes": "", "clusternode": "name nodeid votes", "fence": "", "unfence": "", "method": "name", "device": "name action",
 	"fencedevices": "", "fencedevice": "name agent ip username password lanplus cipher",
 	"rm": `inquorate_timeout outage_timeout watchdog_timeout max_starts max_stops max_migrations shutdown_policy shutdown_timeout remember_state fault_timeout

@@ -261,7 +261,7 @@ func (s *Sim) checkWitnessed(h *host, name string, r *simhost.Run) {
 
 // noteUnreadStamp forgets the witnessed records that are lost if a quorum forms without the stamp.
 func (s *Sim) noteUnreadStamp(m *rgmanager.Manager) {
-	if s.set.hasWitness() && s.anyDiskReplaced() && s.exempt(i13Stamp, subject{manager: m}) {
+	if s.set.witnessVotes() && s.anyDiskReplaced() && s.exempt(i13Stamp, subject{manager: m}) {
 		clear(s.witnessed)
 		s.forgetImages(s.overwrittenWrites)
 		clear(s.overwrittenWrites)

@@ -39,7 +39,12 @@ type fate struct {
 // guestFates plays a loss on the file of ccs --setup, and returns the fate of each node's guest. The command
 // `proof` comes first.
 func guestFates(t *testing.T, nodes int, loss []strike, proof string, seed uint64) []fate {
-	p := &Schedule{Seed: seed, settings: defaultSettings(nodes, nodes, "/witness")}
+	return fatesWith(t, defaultSettings(nodes, min(nodes, len(allVMs)), "/witness"), loss, proof, seed)
+}
+
+// fatesWith is guestFates for any file. Node N runs guest N, if there is one.
+func fatesWith(t *testing.T, set settings, loss []strike, proof string, seed uint64) []fate {
+	p, nodes := &Schedule{Seed: seed, settings: set}, len(set.services)
 	for i := range nodes {
 		for _, at := range []int64{20_000, 40_000, 60_000} { // the simulation withdraws some requests
 			p.add(at, fmt.Sprintf("migrate vm:%s on node%d", allVMs[i], i+1))
@@ -112,7 +117,8 @@ func TestOnlyAnUnprovenBMCDelays(t *testing.T) {
 		fault, proof string
 		later        bool
 	}{
-		{2, "panic", "none", false},
+		{2, "panic", "identity", false},
+		{2, "panic", "none", true},
 		{3, "host", "none", false},
 		{3, "panic", "test", false},
 		{3, "panic", "identity", false},

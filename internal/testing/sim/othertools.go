@@ -222,9 +222,9 @@ func (s *Sim) checkDurable(p *process, a local.DiskStep) {
 func (s *Sim) couldContinue(p *process, h *host, lacking, holders cluster.NodeIDs) bool {
 	c := p.core.Conf()
 	switch {
-	case s.set.hasWitness():
+	case s.set.witnessVotes():
 		return s.witnessAccepts(h)
-	case c.QuorumDisk != nil:
+	case c.QuorumDisk != nil && !c.HasWitness():
 		return s.quorumDevice.epochStamp.Needed() <= h.disk.record.Latest() && h.disk.record.Roster.Of(h.ID) == epochs.Complete
 	}
 	absent := slices.DeleteFunc(slices.Clone(s.set.nodes), func(id cluster.NodeID) bool { return p.core.Manager().Online().Has(id) || holders.Has(id) })

@@ -71,7 +71,7 @@ func (s *Sim) relyOnWatchdog(h *host, name string) cluster.NodeIDs {
 
 // witnessAccepts reports whether the stamp would let a host form a quorum alone.
 func (s *Sim) witnessAccepts(h *host) bool {
-	if !s.set.hasWitness() || h.witness.file.Identity != h.witness.paired {
+	if !s.set.witnessVotes() || h.witness.file.Identity != h.witness.paired {
 		return false
 	}
 	var stamp cluster.EpochStamp

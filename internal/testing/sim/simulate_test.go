@@ -42,6 +42,22 @@ func TestKept(t *testing.T) {
 	}
 }
 
+// TestOpen keeps the list of known failures true. A schedule that passes now belongs among the kept ones.
+func TestOpen(t *testing.T) {
+	files, _ := filepath.Glob("testdata/open/*.txt") // the pattern is valid
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			if text, _ := os.ReadFile(file); !strings.Contains(string(text), "Judgement: ") {
+				t.Error("the schedule has no judgement")
+			}
+			if read(t, file).Run(nil) == nil {
+				t.Error("the schedule passes; check that it still reaches its situation, and move it to testdata")
+			}
+		})
+	}
+}
+
 var (
 	reachAssertion = regexp.MustCompile(`(?m)^# (wants|then): \S`)
 	foundByKept    = regexp.MustCompile(`(?m)^Found by: kept (\S+)`)

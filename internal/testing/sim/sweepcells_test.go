@@ -33,11 +33,13 @@ var operations = []operation{
 // gaps are the milliseconds between two faults: before the first is noticed, during the reaction, and after it.
 var gaps = []int64{2000, 25_000, 330_000}
 
-// setupFiles are the files of ccs --setup, with one guest for each node. The name says whether a pair has a direct cable.
+// setupFiles are the files of ccs --setup, with one guest for each node. The name says whether a pair has a direct cable,
+// and whether the storage is independent of the switch.
 var setupFiles = sync.OnceValue(func() map[string]settings {
 	return map[string]settings{"pair": defaultSettings(2, 2, "/witness"), "three": defaultSettings(3, 3, "/witness"),
 		"pair-nobmc": watchdogSettings(2, 2), "three-nobmc": watchdogSettings(3, 3),
-		"pair-cable": defaultSettings(2, 2, "/witness"), "pair-cable-nobmc": watchdogSettings(2, 2)}
+		"pair-cable": defaultSettings(2, 2, "/witness"), "pair-cable-nobmc": watchdogSettings(2, 2),
+		"three-independent": defaultSettings(3, 3, "/witness").withIndependentWitness()}
 })
 
 // cell is one run of the sweep.
@@ -77,6 +79,9 @@ func parseCell(name string, seed uint64) (cell, error) {
 		if c.hasCable() {
 			f.begin, f.repair = bypassSwitch.Replace(f.begin), bypassSwitch.Replace(f.repair)
 		}
+		if c.isIndependent() {
+			f.begin, f.repair = sparesStorage.Replace(f.begin), sparesStorage.Replace(f.repair)
+		}
 		c.strikes = append(c.strikes, strike{f, node, c.begins() + after})
 	}
 	return c, nil
@@ -85,10 +90,14 @@ func parseCell(name string, seed uint64) (cell, error) {
 // bypassSwitch leaves the ring whole. The witness is behind the switch.
 var bypassSwitch = strings.NewReplacer(switchFails, "agent fails power ALL; witness stalls ALL 9999999", switchReturns, "agent works ALL; witness stalls ALL 0")
 
-func (c cell) hasCable() bool { return strings.Contains(c.name, "-cable") }
-func (c cell) nodes() int     { return len(c.set.nodes) }
-func (c cell) actor() int     { return int(2 - c.seed%2) }
-func (c cell) hasBMCs() bool  { return slices.Contains(c.set.fencing, "power") }
+// sparesStorage lets the switch fail alone.
+var sparesStorage = strings.NewReplacer(switchFails+"; "+storageFails, switchFails, switchReturns+"; "+storageReturns, switchReturns)
+
+func (c cell) isIndependent() bool { return strings.Contains(c.name, "-independent") }
+func (c cell) hasCable() bool      { return strings.Contains(c.name, "-cable") }
+func (c cell) nodes() int          { return len(c.set.nodes) }
+func (c cell) actor() int          { return int(2 - c.seed%2) }
+func (c cell) hasBMCs() bool       { return slices.Contains(c.set.fencing, "power") }
 
 func (c cell) losesState() bool {
 	return slices.ContainsFunc(c.strikes, func(k strike) bool { return k.has(losesState) })
@@ -165,7 +174,7 @@ func (c cell) nextStrikes() (strikes []strike) {
 	for _, f := range possible {
 		pairsLink := c.nodes() == 2 && strings.Contains(f.begin, "O")
 		switch {
-		case f.has(needsBMC) && !c.hasBMCs() || len(commands(f.begin, 1, c.nodes())) == 0:
+		case f.has(needsBMC) && !c.hasBMCs():
 		case pairsLink && f.has(cutsOff):
 			strikes = append(strikes, strike{fault: f, node: 2})
 		case pairsLink || strings.Contains(f.begin, "ALL"):

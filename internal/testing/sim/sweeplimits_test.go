@@ -62,12 +62,12 @@ var limitRows = []limitRow{
 		}
 		return j.twoFaults(awaitsWatchdog, interrupts)
 	}},
-	{"A host loses its direct cable and the witness together", waitsOrOff, func(j *judge, h guestHarm) bool {
+	{"A host loses both of its paths together", waitsOrOff, func(j *judge, h guestHarm) bool {
 		withoutToken := func(k strike) bool {
 			return strings.HasPrefix(k.begin, "part") || k.has(killsGuests) && k.has(instant) || k.name == "cord"
 		}
 		withoutWitness := func(k strike) bool { return strings.Contains(k.begin, "witness") }
-		return j.hasCable() && j.twoFaults(withoutToken, withoutWitness) && h.host != nil && h.host.witness.lapsed
+		return (j.hasCable() || j.isIndependent()) && j.twoFaults(withoutToken, withoutWitness) && h.host != nil && h.host.witness.lapsed
 	}},
 	{"A host of a pair fails while the other is restored", []harmKind{stayedDown, stuck}, func(j *judge, h guestHarm) bool {
 		restores := func(k strike) bool { return k.has(losesState) }

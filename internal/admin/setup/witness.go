@@ -10,8 +10,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// setQuorum gives a pair a witness, or two_node if the path is empty.
-func setQuorum(root conf.Element, witness string) {
+// setQuorum gives two or more nodes a witness. If the path is empty, it removes the witness, and a pair gets two_node.
+func setQuorum(root conf.Element, nodes int, witness string) {
 	waits := true
 	if cman, found := root.First("cman"); found {
 		policy, _ := cman.Attr("stale_state")
@@ -19,6 +19,8 @@ func setQuorum(root conf.Element, witness string) {
 	}
 	if witness == "" {
 		removeAll(root, "quorumd")
+	}
+	if witness == "" && nodes == 2 {
 		cman := child(root, "cman")
 		cman.Set("two_node", "1")
 		cman.Set("expected_votes", "1")
@@ -28,13 +30,20 @@ func setQuorum(root conf.Element, witness string) {
 		return
 	}
 	unsetInCman(root, "two_node", "expected_votes")
-	if waits { // that is the default with a witness
+	if waits { // that is the default with a witness, and a majority needs no setting
 		unsetInCman(root, "stale_state")
 	}
+	if witness == "" {
+		return
+	}
 	disk := child(root, "quorumd")
+	if old, _ := disk.Attr("device"); old != witness { // the declaration was made for other storage
+		disk.Unset("independent")
+	}
 	disk.Unset("label")
 	disk.Set("device", witness)
 	disk.Set("witness", "1")
+	backup.SetWitnessVotes(disk, nodes)
 }
 
 // unsetInCman removes attributes of <cman>, and the element if it becomes empty.
@@ -55,15 +64,17 @@ func removeAll(parent conf.Element, name string) {
 	}
 }
 
-// CheckPair returns an error unless WithWitness can edit a configuration.
-func CheckPair(c *conf.Config) error {
+// CheckWitness returns an error unless WithWitness can edit a configuration.
+func CheckWitness(c *conf.Config) error {
 	switch {
-	case len(c.Nodes) != 2:
-		return fmt.Errorf("a witness is for two nodes, and cluster.conf has %d", len(c.Nodes))
+	case len(c.Nodes) < 2:
+		return errors.New("a witness is for two or more nodes")
 	case slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return n.Votes != 1 }):
 		return errors.New("a witness needs one vote for each node")
 	case c.Arbiter != nil:
-		return errors.New("the cluster has an arbiter; replace that with two_node first, as /usr/share/doc/fangnetz/quorum.md shows")
+		return errors.New("the cluster has an arbiter; remove that first, as /usr/share/doc/fangnetz/quorum.md shows")
+	case c.QuorumDisk != nil && !c.HasWitness() && len(c.Nodes) > 2:
+		return errors.New(`the cluster has a quorum disk; set witness="1" and votes="0" in its <quorumd>, or remove <quorumd> first`)
 	case c.QuorumDisk != nil && !c.HasWitness():
 		return errors.New(`the cluster has a quorum disk; set witness="1" in its <quorumd> and remove two_node, or remove <quorumd> first`)
 	case slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return n.ID > conf.MaxDiskNodeID }):
@@ -72,12 +83,12 @@ func CheckPair(c *conf.Config) error {
 	return nil
 }
 
-// WithWitness gives a pair a witness and the watchdog, or two_node if the path is empty. It increments config_version.
-// The result is nil if the pair has that configuration already.
+// WithWitness gives a cluster a witness and the watchdog, as setQuorum does. It increments config_version.
+// The result is nil if the cluster has that configuration already.
 func WithWitness(text []byte, witness string) ([]byte, error) {
 	c, err := backup.Load(text)
 	if err == nil {
-		err = CheckPair(c)
+		err = CheckWitness(c)
 	}
 	if err != nil {
 		return nil, err
@@ -88,11 +99,11 @@ func WithWitness(text []byte, witness string) ([]byte, error) {
 	}
 	root, before := editor.Root(), editor.Bytes()
 	nodes := child(root, "clusternodes")
-	setQuorum(root, witness)
-	if witness == "" {
-		backup.RemoveWatchdogs(root)
-	} else {
+	setQuorum(root, len(c.Nodes), witness)
+	if witness != "" {
 		addWatchdogs(root, nodes.All("clusternode"))
+	} else if len(c.Nodes) == 2 {
+		backup.RemoveWatchdogs(root)
 	}
 	if device, found := defaultDelay(nodes); found && c.TwoNode && witness != "" {
 		device.Unset("delay")
