@@ -129,9 +129,9 @@ vulncheck: ## look for known vulnerabilities in the linked Go code; VULNDB=URL n
 	contrib/packages/vulncheck.sh $(TAGS) ./cmd/...
 
 .PHONY: bench-status bench-migration bench-movedisk bench-backup bench-failover bench-cord bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
-LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
+LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 90m -bench
 bench: ## measure the figures of docs/performance.md, one benchmark at a time, as root
-	@$(MAKE) -s -j1 bench-status bench-migration bench-movedisk bench-backup bench-failover bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-mirror bench-luci
+	@$(MAKE) -s -j1 bench-status bench-migration bench-movedisk bench-backup bench-failover bench-cord bench-outage bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-mirror bench-luci
 bench-status: deps-bench build ## measure clustat beside Pacemaker
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build ## measure live migration

@@ -15,7 +15,6 @@ import (
 func formAbsenceRig(t *testing.T, hosts int) *rig { return newRig(t, hosts).formWithBMCs(t) }
 
 func (r *rig) formWithBMCs(t *testing.T) *rig {
-	addInBandIPMI(t, r.Hosts...)
 	r.devices = func(h *Host) string { return ipmi("bmc-"+h.Name, h.PowerAddress(), `action="off"`) }
 	r.node = func(h *Host) string {
 		return fmt.Sprintf(`<fence><method name="power"><device name="bmc-%s"/></method></fence>`, h.Name)

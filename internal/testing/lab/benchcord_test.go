@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,59 +31,83 @@ func BenchmarkPulledCord(b *testing.B) {
 		powerOff(b, h)
 	}
 	withBMC := func(_ *testing.B, l *Lab, _ time.Duration) pacemaker { return pacemakerWithBMC(l.Hosts[1]) }
-	for _, c := range []struct {
-		name     string
-		fail     func(*testing.B, *Host)
-		watchdog time.Duration
-		nodes    int
-		edits    []string // of the file of ccs --setup
-		peer     func(*testing.B, *Lab, time.Duration) pacemaker
-	}{
-		{"off", powerOff, timing.DeviceTimeout, 2, nil, withBMC},
-		{"off-three", powerOff, timing.DeviceTimeout, 3, nil, nil},
-		{"hung", hang, timing.DeviceTimeout, 2, nil, withBMC},
-		{"hung-three", hang, timing.DeviceTimeout, 3, nil, nil},
-		{"hung-short", hang, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},
-		{"cord", pull, timing.DeviceTimeout, 2, nil, pacemakerWithSBD},
-		{"cable-off", powerOff, timing.DeviceTimeout, 2, nil, withBMC},
-		{"cable-hung", hang, timing.DeviceTimeout, 2, nil, withBMC},
-		{"cable-cord", pull, timing.DeviceTimeout, 2, nil, pacemakerWithSBD},
-		{"cord-three", pull, timing.DeviceTimeout, 3, nil, nil},
-		{"pdu", pull, timing.DeviceTimeout, 2, withPDU, pacemakerWithPDU},
-		{"short", pull, timing.DeviceTimeout, 2, withoutOutageTimeout, nil},
-		{"fast", pull, 5 * time.Second, 2, []string{`outage_timeout="180"`, `outage_timeout="0" watchdog_timeout="5"`, "<totem", `<cman quorum_dev_poll="3000"/><totem`}, pacemakerWithSBD},
-	} {
-		cable := strings.HasPrefix(c.name, "cable")
-		newRack := func(b *testing.B) *Lab {
-			l := rack(b, c.nodes, programs(b)...)
-			if cable {
-				l.UseDirectCable()
-			}
-			return startCordRack(b, l, c.watchdog)
-		}
-		b.Run(c.name+"/fangnetz", func(b *testing.B) {
-			l := newRack(b)
-			if cable {
-				setUpWithCable(b, l)
-			} else {
-				startRecommended(b, l, c.edits, "vm2")
-				benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
-			}
-			measureFailure(b, l, c.fail, fencedByCmand)
-		})
-		if c.peer != nil {
-			b.Run(c.name+"/pacemaker", func(b *testing.B) {
-				l := newRack(b)
-				must(b, l.Hosts[0].WriteFile("/usr/sbin/fence_timed", timed("fence_ipmilan"), 0o755))
-				peer := c.peer(b, l, c.watchdog)
-				peer.twoLinks = cable
-				pacemakerGuest(b, l.Hosts, Guest{Name: "vm2", Unit: 2}, cordToken, peer)
-				measureFailure(b, l, c.fail, fencedByPacemaker)
-			})
-		}
+	var cases []cordCase
+	for _, c := range []cordCase{{name: "pair", nodes: 2}, {name: "cable", nodes: 2}, {name: "cards", nodes: 2},
+		{name: "three", nodes: 3}, {name: "three-cards", nodes: 3}, {name: "three-independent", nodes: 3, edits: independentWitness}} {
+		c.watchdog, c.twoLinks = timing.DeviceTimeout, c.name != "pair" && c.name != "three"
+		cases = append(cases, c.with("off", powerOff, withBMC), c.with("hung", hang, withBMC), c.with("cord", pull, pacemakerWithSBD))
 	}
-	b.Run("cable-drbd/fangnetz", measureMirroredCord)
+	fast := []string{`outage_timeout="180"`, `outage_timeout="0" watchdog_timeout="5"`, "<totem", `<cman quorum_dev_poll="3000"/><totem`}
+	for _, c := range append(cases,
+		cordCase{"short-hung", hang, timing.DeviceTimeout, 2, false, withoutOutageTimeout, withBMC},
+		cordCase{"short-cord", pull, timing.DeviceTimeout, 2, false, withoutOutageTimeout, pacemakerWithSBD},
+		cordCase{"pdu-cord", pull, timing.DeviceTimeout, 2, false, withPDU, pacemakerWithPDU},
+		cordCase{"fast-cord", pull, 5 * time.Second, 2, false, fast, pacemakerWithSBD},
+	) {
+		b.Run(c.name+"/fangnetz", c.fangnetz)
+		b.Run(c.name+"/pacemaker", c.pacemaker)
+	}
+	b.Run("drbd-cord/fangnetz", measureMirroredCord)
 }
+
+// cordCase is one fault of one cluster.
+type cordCase struct {
+	name     string
+	fail     func(*testing.B, *Host)
+	watchdog time.Duration
+	nodes    int
+	twoLinks bool     // on two cards
+	edits    []string // of the file of ccs --setup
+	peer     func(*testing.B, *Lab, time.Duration) pacemaker
+}
+
+func (c cordCase) with(fault string, fail func(*testing.B, *Host), peer func(*testing.B, *Lab, time.Duration) pacemaker) cordCase {
+	c.name, c.fail, c.peer = c.name+"-"+fault, fail, peer
+	return c
+}
+
+func (c cordCase) hasCable() bool { return strings.HasPrefix(c.name, "cable") }
+
+func (c cordCase) rack(b *testing.B) *Lab {
+	l := rack(b, c.nodes, programs(b)...)
+	if c.hasCable() {
+		l.UseDirectCable()
+	}
+	return startCordRack(b, l, c.watchdog)
+}
+
+func (c cordCase) fangnetz(b *testing.B) {
+	l, edits := c.rack(b), c.edits
+	if c.hasCable() {
+		setUpWithCable(b, l)
+	} else {
+		if c.twoLinks {
+			edits = slices.Concat(edits, cableAsSecondLink(b, l))
+		}
+		startRecommended(b, l, edits, "vm2")
+		benchGuest(b, l.Hosts[1], Guest{Name: "vm2", Unit: 2})
+	}
+	for _, h := range l.Hosts {
+		run(b, h, "timeout", "55", "sh", "-c", "while clustat --check | grep 'unproven that fencing'; do sleep 1; done")
+		eventually(b, 2*time.Minute, "the witness has settled", func() string {
+			return map[bool]string{true: "it has been slow"}[strings.Contains(run(b, h, "clustat", "--json"), "has been slow")]
+		})
+	}
+	measureFailure(b, l, c.fail, fencedByCmand)
+}
+
+func (c cordCase) pacemaker(b *testing.B) {
+	l := c.rack(b)
+	for _, h := range l.Hosts {
+		must(b, h.WriteFile("/usr/sbin/fence_timed", timed("fence_ipmilan"), 0o755))
+	}
+	peer := c.peer(b, l, c.watchdog)
+	peer.twoLinks = c.twoLinks
+	pacemakerGuest(b, l.Hosts, Guest{Name: "vm2", Unit: 2}, cordToken, peer)
+	measureFailure(b, l, c.fail, fencedByPacemaker)
+}
+
+var independentWitness = []string{`witness="1"`, `witness="1" independent="1"`}
 
 // shortLeaseInForce is a shell condition.
 const shortLeaseInForce = `clustat --json | grep '"in_force": true'`
@@ -191,8 +216,8 @@ func startRecommended(b *testing.B, l *Lab, edits []string, vms ...string) {
 	}
 	awaitOutput(b, l.Hosts[0], `rgmanager="1"`, len(l.Hosts), "clustat", "-x")
 	run(b, l.Hosts[1], "timeout", "120", "sh", "-c", "until clustat -s vm:"+vms[0]+" | grep disabled; do sleep 1; done")
-	if len(l.Hosts) == 2 {
-		awaitOnEach(b, deviceVotes, l.Hosts...)
+	for _, h := range l.Hosts {
+		awaitOutput(b, h, `"voting": true`, 1, "clustat", "--json")
 	}
 }
 

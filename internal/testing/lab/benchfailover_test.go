@@ -112,6 +112,9 @@ func pacemakerGuest(b *testing.B, nodes []*Host, g Guest, token int, p pacemaker
 	p.options += nvpairs("startup-fencing=false")
 	p.resources += virtualDomain(b, victim, g, nodes)
 	p.constraints = fmt.Sprintf(`<rsc_location id="l1" rsc="%s" node="%s" score="100"/><rsc_location id="l2" rsc="power" node="%[2]s" score="-INFINITY"/>`, g.Name, victim.Name)
+	for _, h := range nodes[2:] { // the first node fences, and takes the guest
+		p.constraints += fmt.Sprintf(`<rsc_location id="%s-guest" rsc="%s" node="%[1]s" score="-1"/><rsc_location id="%[1]s-power" rsc="power" node="%[1]s" score="-INFINITY"/>`, h.Name, g.Name)
+	}
 	p.start(b, nodes, 2)
 	awaitTick(b, w, victim)
 }

@@ -16,7 +16,10 @@ const (
 	slowPowerOn   = 5 * time.Second
 )
 
-// idleVM has no disk, so it halts in its firmware.
+const blankDisk = `<disk type='file' device='disk'><driver name='qemu' type='qcow2' cache='none'/>` +
+	`<source file='%s'/><target dev='vda' bus='virtio'/></disk>`
+
+// idleVM has no disk or a blank one, so it halts in its firmware.
 const idleVM = `<domain type='qemu'>
   <name>%s</name>
   <uuid>00000000-0000-4000-8000-%012d</uuid>
@@ -25,6 +28,7 @@ const idleVM = `<domain type='qemu'>
   <features><acpi/><tcg><tb-cache unit='MiB'>32</tb-cache></tcg></features>
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
+    %s
     <controller type='usb' model='none'/>
     <memballoon model='none'/>
   </devices>
@@ -50,6 +54,7 @@ func BenchmarkFullHost(b *testing.B) {
 	}{{"fangnetz", (*fullHost).fangnetz}, {"pacemaker", (*fullHost).pacemaker}, {"virsh", (*fullHost).virsh}} {
 		b.Run(kind.name, func(b *testing.B) {
 			f := newFullHost(b)
+			f.addDisks(b)
 			kind.measure(f, b)
 			f.results.report(b)
 		})
@@ -61,13 +66,32 @@ func newFullHost(b *testing.B) *fullHost {
 	f := &fullHost{Lab: l, full: l.Hosts[2], others: l.Hosts[:2], results: samples{}}
 	f.full.SetSwitch(Switch{OnDelay: slowPowerOn})
 	for i := range fullHostVMs {
-		name := fmt.Sprint("idle", i)
-		f.vms = append(f.vms, name)
-		for _, h := range l.Hosts {
-			must(b, h.WriteFile("/root/"+name+".xml", fmt.Sprintf(idleVM, name, i), 0o644))
-		}
+		f.vms = append(f.vms, fmt.Sprint("idle", i))
+		f.writeXML(b, i, "")
 	}
 	return f
+}
+
+func (f *fullHost) writeXML(b *testing.B, vm int, disk string) {
+	for _, h := range f.Hosts {
+		must(b, h.WriteFile("/root/"+f.vms[vm]+".xml", fmt.Sprintf(idleVM, f.vms[vm], vm, disk), 0o644))
+	}
+}
+
+// addDisks gives each VM an image on a share. Every second one has a backing file.
+func (f *fullHost) addDisks(b *testing.B) {
+	s := newShare(b, "full")
+	for _, h := range f.Hosts {
+		s.mount(b, h)
+	}
+	const create = "qemu-img create -q -f qcow2 "
+	template := sharePath(s.name) + "/template.qcow2"
+	run(b, f.full, "sh", "-c", create+template+" 1G")
+	for i, name := range f.vms {
+		image := sharePath(s.name) + "/" + name + ".qcow2"
+		run(b, f.full, "sh", "-c", create+[]string{"", "-F qcow2 -b " + template + " "}[i%2]+image+" 1G")
+		f.writeXML(b, i, fmt.Sprintf(blankDisk, image))
+	}
 }
 
 func (f *fullHost) fangnetz(b *testing.B) {
@@ -106,14 +130,23 @@ func (f *fullHost) pacemaker(b *testing.B) {
 	f.cutPower(b)
 }
 
+// listenOnTCP restarts the libvirtd of a lab host, so that it needs neither a login nor encryption.
+const listenOnTCP = `printf 'listen_tls = 0\nlisten_tcp = 1\nauth_tcp = "none"\n' >>/etc/libvirt/libvirtd.conf
+pkill -x libvirtd; while pgrep -x libvirtd; do sleep 0.1; done
+setsid libvirtd --listen </dev/null >>/var/log/libvirtd.log 2>&1 &
+until virsh -c qemu+tcp://localhost/system capabilities; do sleep 0.1; done`
+
 // virsh runs four migrations at a time without encryption, and four starts at a time on each host.
 func (f *fullHost) virsh(b *testing.B) {
+	for _, h := range f.others {
+		run(b, h, "sh", "-ec", listenOnTCP)
+	}
 	run(b, f.full, "virsh", f.each("create /root/VM.xml;"))
 	var migrations string
 	shares := make([]string, len(f.others))
 	for i, name := range f.vms {
-		to := i % len(f.others)
-		migrations += fmt.Sprintf("%s qemu+ssh://%s/system tcp://%[2]s ", name, f.others[to].ClusterName())
+		to := i / 2 % len(f.others) // each host gets VMs with and without a backing file
+		migrations += fmt.Sprintf("%s qemu+tcp://%s/system tcp://%[2]s ", name, f.others[to].ClusterName())
 		shares[to] += name + " "
 	}
 	f.drain(b, "echo "+migrations+"| xargs -n 3 -P 4 virsh migrate --live --p2p")

@@ -194,6 +194,7 @@ func (h *Host) install(ctx context.Context, hosts []*Host) error {
 		{"/etc/machine-id", fmt.Sprintf("fa9f2c40b1d4c359a4200000000000%02x\n", h.number), 0o444},
 		{"/etc/rc.boot", bootScript, 0o755},
 		{"/usr/sbin/modprobe", "#!/bin/sh\necho 'the hosts of the lab share one kernel' >&2; exit 1\n", 0o755},
+		{inBandIPMI, h.inBandScript(), 0o755},
 		{"/etc/ssh/sshd_config", sshdConfig, 0o644},
 		{"/etc/libvirt/libvirtd.conf", libvirtdConf(h), 0o644},
 		{"/etc/libvirt/virtlogd.conf", virtlogdConf, 0o644},
@@ -211,6 +212,17 @@ func (h *Host) install(ctx context.Context, hosts []*Host) error {
 		return err
 	}
 	return keygen(ctx, h.Path("/root/.ssh/id_rsa_cluster"), "root@"+h.FQDN(), "-t", "rsa", "-b", "2048")
+}
+
+// inBandIPMI is the program through which a host identifies its BMC. Without it, the BMC is unproven.
+const inBandIPMI = "/usr/local/bin/ipmitool"
+
+// inBandScript makes ipmitool without a host address reach the host's own BMC.
+func (h *Host) inBandScript() string {
+	return fmt.Sprintf(`#!/bin/sh
+case " $* " in *" -H "*) ;; *) export IPMITOOL_PASSWORD=%s; set -- -I lanplus -C 3 -H %s -U %s -E "$@" ;; esac
+exec /usr/bin/ipmitool "$@"
+`, PowerPassword, h.PowerAddress(), PowerUser)
 }
 
 // authorize installs root's public keys on all hosts.

@@ -72,9 +72,6 @@ ip link set BR-far up; ip link add BR-port link BR-near up master BR type macvla
 
 // form starts the cluster with further attributes of <rm>.
 func (l *outageLab) form(t *testing.T, rm string) {
-	if len(l.Hosts) > 2 { // fencing by an unproven BMC would wait for the victim's deadline
-		addInBandIPMI(t, l.Hosts...)
-	}
 	nodes := ""
 	for _, h := range l.Hosts {
 		nodes += fmt.Sprintf(`<failoverdomainnode name=%q priority="%d"/>`, h.ClusterName(), h.number)

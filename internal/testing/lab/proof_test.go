@@ -10,13 +10,10 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// addInBandIPMI makes ipmitool without a host address reach the host's own BMC.
-func addInBandIPMI(t *testing.T, hosts ...*Host) {
+// removeInBandIPMI leaves the BMCs of some hosts unproven.
+func removeInBandIPMI(t *testing.T, hosts ...*Host) {
 	for _, h := range hosts {
-		must(t, h.WriteFile("/usr/local/bin/ipmitool", fmt.Sprintf(`#!/bin/sh
-case " $* " in *" -H "*) ;; *) set -- -I lanplus -C 3 -H %s -U %s -P %s "$@" ;; esac
-exec /usr/bin/ipmitool "$@"
-`, h.PowerAddress(), PowerUser, PowerPassword), 0o755))
+		must(t, h.Remove(inBandIPMI))
 	}
 }
 
@@ -65,7 +62,7 @@ func TestFencingSlips(t *testing.T) {
 	prereq.Long(t)
 	s, began := blankHosts(t, 3), time.Now()
 	host1, host2, host3 := s.host1, s.host2, s.Hosts[2]
-	addInBandIPMI(t, host1, host2)
+	removeInBandIPMI(t, host3)
 	setup, owner := setUpOnLUN+withBMCs(host1, host2), "belongs to "+host1.ClusterName()
 	wantOutput(t, host1, swapBMCs(host1, host2, setup), "nothing was changed", owner)
 	wantOutput(t, host1, "echo wrong | "+setup+" --password-file -", "the BMC rejects the password")
@@ -118,6 +115,7 @@ func TestRealFenceTest(t *testing.T) {
 	prereq.Long(t)
 	s := blankHosts(t, 2)
 	host1, host2 := s.host1, s.host2
+	removeInBandIPMI(t, host1, host2)
 	wantOutput(t, host1, setUpOnLUN+withBMCs(host1, host2), "fence_check --prove", "Cluster alpha is running")
 	awaitCheck(t, host1, "OK - .*unproven")
 	must(t, host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
@@ -268,7 +266,6 @@ func TestSlowWatchdog(t *testing.T) {
 	p.host2.AddWatchdog(time.Minute)
 	must(t, p.host2.PowerOff())
 	must(t, p.PowerOn(t.Context()))
-	addInBandIPMI(t, p.Hosts...)
 	p.form(t)
 	run(t, p.host1, "fence_check", "--all")
 	awaitCheck(t, p.host1, allProven)
@@ -282,7 +279,6 @@ func TestSlowWatchdog(t *testing.T) {
 func TestSwappedBMCsAreNotUsed(t *testing.T) {
 	prereq.Long(t)
 	p := newWitnessPair(t, "vm1")
-	addInBandIPMI(t, p.Hosts...)
 	p.form(t, p.host1.PowerAddress(), "first", p.host2.PowerAddress(), p.host1.PowerAddress(), "first", p.host2.PowerAddress())
 	p.place(t, p.host2, p.guests...)
 	owner := "belongs to " + p.host1.ClusterName()

@@ -30,7 +30,7 @@ func TestRollingReboot(t *testing.T) {
 	if out := try(t, l.host1, "clusvcadm", "--reboot", "all"); out.Exit == 0 || !strings.Contains(out.Stderr, "2-note failed") {
 		t.Fatalf("the first request: exit status %d, %s%s", out.Exit, out.Stdout, out.Stderr)
 	}
-	allSucceed(t, l.host2.WriteFile("/root/stray.xml", fmt.Sprintf(idleVM, "stray", 1), 0o644),
+	allSucceed(t, l.host2.WriteFile("/root/stray.xml", fmt.Sprintf(idleVM, "stray", 1, ""), 0o644),
 		l.host2.WriteFile("/etc/cluster/upgrade.d/3-guest", "#!/bin/sh\nrm $0\nvirsh create /root/stray.xml\n", 0o755))
 	if out := try(t, l.host1, "clusvcadm", "--reboot", "all"); out.Exit == 0 || !strings.Contains(out.Stderr, "stray") {
 		t.Fatalf("the second request: exit status %d, %s%s", out.Exit, out.Stdout, out.Stderr)

@@ -100,6 +100,7 @@ func TestRedfish(t *testing.T) {
 	p := witnessPairIn(t, rack(t, 3, programs(t)...), "vm1")
 	bmcs, host1, host2 := serveRedfish(t, p.Lab), p.host1, p.host2
 	p.prepareSetup(t)
+	removeInBandIPMI(t, p.Hosts...)
 	line := "ccs --setup pair --redfish" + withBMCs(p.Hosts...)
 	p.step(t, "set-up", func(t *testing.T) {
 		wantFailure(t, host1, line+" -i", "nothing was changed", "its certificate cannot be verified", "add --ssl-insecure")

@@ -16,6 +16,7 @@ func TestFormerHostLosesItsAccess(t *testing.T) {
 	s.host1, s.host2 = s.Hosts[0], s.Hosts[1]
 	host3, remaining := s.Hosts[2], s.Hosts[:2]
 	s.prepareSetup(t)
+	removeInBandIPMI(t, host3)
 	for _, h := range remaining {
 		shell(t, h, "mv /usr/bin/ipmitool /usr/bin/ipmitool.real")
 		must(t, h.WriteFile("/usr/bin/ipmitool", "#!/bin/sh\necho \"$*\" >>/root/ipmitool.log\nexec /usr/bin/ipmitool.real \"$@\"\n", 0o755))

@@ -10,14 +10,15 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// setUpThree runs ccs --setup for the first three hosts, whose BMCs stay unproven, and returns what it prints.
+// setUpThree runs ccs --setup for the first three hosts, without a witness and with unproven BMCs, and returns what it prints.
 // `edits` are pairs of an old and a new text in that command.
 func (p *witnessPair) setUpThree(t *testing.T, edits ...string) string {
 	p.prepareSetup(t)
+	removeInBandIPMI(t, p.Hosts...)
 	for _, h := range p.Hosts {
 		must(t, h.Enable(true))
 	}
-	printed := run(t, p.host1, "sh", "-c", strings.NewReplacer(edits...).Replace("ccs --setup three"+withBMCs(p.Hosts[:3]...))+" 2>&1")
+	printed := run(t, p.host1, "sh", "-c", strings.NewReplacer(edits...).Replace("ccs --setup three --witness none"+withBMCs(p.Hosts[:3]...))+" 2>&1")
 	for _, w := range p.guests {
 		run(t, p.host1, "ccs", "--addvm", w.name, "autostart=0", "--activate")
 		awaitService(t, vmDeadline, "vm:"+w.name, "disabled", p.Hosts...)

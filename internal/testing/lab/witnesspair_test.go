@@ -30,6 +30,8 @@ type witnessPair struct {
 	witness string
 	guests  []writer
 	conf    *conf.Config
+	// voteless keeps the witness in a cluster of three or more hosts.
+	voteless bool
 }
 
 // newWitnessPair boots the hosts. The test fails if a guest ever runs twice or on old data.
@@ -42,13 +44,18 @@ func (p *witnessPair) witnessFile() string { return p.share.dir + "/data/witness
 
 // witnessPairIn is newWitnessPair for a rack whose hosts are off.
 func witnessPairIn(t *testing.T, l *Lab, guests ...string) *witnessPair {
+	return connectedWitnessIn(t, l, l.direct.used, guests...)
+}
+
+// connectedWitnessIn is witnessPairIn. The short lease depends on when the witness returns, which needs `connected`.
+func connectedWitnessIn(t *testing.T, l *Lab, connected bool, guests ...string) *witnessPair {
 	p := &witnessPair{story: &story{Lab: l, host1: l.Hosts[0], host2: l.Hosts[1]}, share: newShare(t, "pair")}
 	p.witness = sharePath(p.share.name) + "/witness"
 	for _, h := range l.Hosts {
 		h.AddWatchdog(timing.DeviceTimeout)
 	}
 	must(t, l.PowerOn(t.Context()))
-	if l.direct.used { // the short lease depends on when the witness returns
+	if connected {
 		p.share.connect(t)
 	}
 	for _, h := range l.Hosts {
@@ -91,14 +98,15 @@ func setupNodes(hosts []*Host) (nodes []setup.Node) {
 
 func (p *witnessPair) configure(t *testing.T, edits ...string) {
 	t.Helper()
-	if len(p.Hosts) > 2 { // fencing by an unproven BMC would wait for the victim's deadline
-		addInBandIPMI(t, p.Hosts...)
+	path := p.witness
+	if len(p.Hosts) > 2 && !p.voteless {
+		path = ""
 	}
 	vms := ""
 	for _, w := range p.guests {
 		vms += fmt.Sprintf(`<vm name=%q autostart="0"><action name="stop" timeout="2"/></vm>`, w.name)
 	}
-	text := string(setup.Recommended("pair", setupNodes(p.Hosts), p.witness))
+	text := string(setup.Recommended("pair", setupNodes(p.Hosts), path))
 	for edit := range slices.Chunk(append(edits, "/>\n</cluster>", ">"+vms+"</rm></cluster>"), 2) {
 		if !strings.Contains(text, edit[0]) {
 			t.Fatalf("cluster.conf lacks %q:\n%s", edit[0], text)
@@ -167,7 +175,7 @@ func (p *witnessPair) awaitWhole(t *testing.T) *Host {
 	t.Helper()
 	if len(p.Hosts) > 2 {
 		for _, h := range p.Hosts {
-			awaitMatch(t, h, `(?s)Status: Quorate(.*Online.*rgmanager){3}`, "clustat")
+			awaitMatch(t, h, fmt.Sprintf(`(?s)Status: Quorate(.*Online.*rgmanager){%d}`, len(p.Hosts)), "clustat")
 		}
 		return nil
 	}
