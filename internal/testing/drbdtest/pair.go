@@ -1,5 +1,5 @@
 // Package drbdtest is a model of DRBD 8.4 on two hosts, with protocol C and the policy resource-and-stonith. It follows
-// the behaviour that TestMirror has recorded, and the source of Linux 6.1 for a lost disk. The model checks I19 and I37:
+// the behaviour that the lab's mirrors have shown, and the source of Linux 6.1 for a lost disk. The model checks I19 and I37:
 // a guest never writes on a replica that lacks an acknowledged write, it writes alone only after the other replica is
 // excluded, and DRBD never finds a split brain. Run it in a bubble of testing/synctest.
 package drbdtest

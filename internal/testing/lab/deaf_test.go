@@ -13,17 +13,18 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestDeaf drops the packets from one host to another. corosync excludes either end of the
+func TestDeafWithAShortToken(t *testing.T)   { prereq.Long(t); oneWayLinks(t, 3*time.Second) }
+func TestDeafWithADefaultToken(t *testing.T) { prereq.Long(t); oneWayLinks(t, 10*time.Second) }
+func TestDeafWithALongToken(t *testing.T)    { prereq.Long(t); oneWayLinks(t, 20*time.Second) }
+
+// oneWayLinks drops the packets from one host to another. corosync excludes either end of the
 // link, and cannot keep a stable membership while the excluded node is running. Only that
 // node may lose its VM, even when it reboots with the link still broken.
-func TestDeaf(t *testing.T) {
-	prereq.Long(t)
-	for _, token := range []time.Duration{3 * time.Second, 10 * time.Second, 20 * time.Second} {
-		// corosync behaves differently along and against the direction of the token, and when
-		// the node with the lowest ID is not affected.
-		for _, link := range [][2]string{{"host1", "host2"}, {"host2", "host1"}, {"host2", "host3"}} {
-			t.Run(fmt.Sprintf("%v-%s-%s", token, link[0], link[1]), func(t *testing.T) { oneWayLink(t, token, link[0], link[1]) })
-		}
+func oneWayLinks(t *testing.T, token time.Duration) {
+	// corosync behaves differently along and against the direction of the token, and when
+	// the node with the lowest ID is not affected.
+	for _, link := range [][2]string{{"host1", "host2"}, {"host2", "host1"}, {"host2", "host3"}} {
+		t.Run(link[0]+"-"+link[1], func(t *testing.T) { oneWayLink(t, token, link[0], link[1]) })
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,103 +13,75 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// mirrorEvent begins with the guest web on host1 and db on host2. Afterwards all links and the power return.
-type mirrorEvent struct {
-	name string
-	play func(*mirrorRig, *testing.T)
-	// restarts names the guests that may boot again, and victim is the number of a host that may be fenced.
-	restarts string
-	victim   int
-}
-
-var mirrorEvents = []mirrorEvent{
-	{name: "migration and back", play: (*mirrorRig).migrateAndBack},
-	{name: "link out briefly", play: func(r *mirrorRig, t *testing.T) { r.link(t, false); r.sleep(10 * time.Second) }},
-	{name: "link out for good", play: (*mirrorRig).loseLink, restarts: "web"},
-	{name: "link out while cmand restarts", play: (*mirrorRig).loseLinkAndDaemon},
-	{name: "second copy", play: (*mirrorRig).startByHand},
-	{name: "administrator", play: (*mirrorRig).repairByHand, restarts: "web"},
-	{name: "refused devices", play: (*mirrorRig).refuseDevices},
-	{name: "renamed host", play: (*mirrorRig).renameHost},
-	{name: "disk fails", play: (*mirrorRig).failDisk},
-	{name: "disk stalls", play: (*mirrorRig).stallDisk},
-	{name: "conversion", play: (*mirrorRig).convert},
-	{name: "power loss", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host2); r.wantOn(t, r.host1, "web", "db") }, restarts: "db", victim: 2},
-	{name: "hang", play: func(r *mirrorRig, t *testing.T) { r.hang(t, r.host1); r.wantOn(t, r.host2, "web", "db") }, restarts: "web", victim: 1},
-	{name: "link and then owner", play: (*mirrorRig).loseLinkAndOwner, restarts: "web", victim: 1},
-	{name: "rolling reboot", play: (*mirrorRig).rollReboot},
-	{name: "blackout", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.pair...); r.bootAlone(t, r.host1) }, restarts: "web db", victim: 2},
-	{name: "blackout with an old host first", play: (*mirrorRig).bootOldHostFirst, restarts: "web db", victim: anyHost},
-	{name: "absent host", play: (*mirrorRig).missOutdating, restarts: "web db", victim: 1},
-}
-
-const anyHost = -1
-
-// TestMirror plays faults on a pair without shared storage, which has a writing guest on each host. The witness is on the
-// NFS server of a third host.
-func TestMirror(t *testing.T) {
+func TestMirrorOrdinaryWork(t *testing.T) {
 	prereq.Long(t)
-	r := newMirrorRig(t, 3)
-	r.setUp(t, r.serveWitness(t))
-	guests := r.addWebAndDB(t)
-	for _, e := range slices.Concat(lostHostEvents(), mirrorEvents, migrationFaults()) {
-		passed := t.Run(e.name, func(t *testing.T) {
-			began, boots := time.Now(), map[string]uint32{}
-			for i, vm := range guests {
-				if boots[vm] = r.last(vm).boot; r.last(vm).host != r.pair[i] {
-					r.migrate(t, vm, r.pair[i])
-					r.awaitOrder(t, vm)
-				}
-			}
-			e.play(r, t)
-			r.repair(t)
-			r.awaitOrder(t, guests...)
-			r.judge(t, guests...)
-			for _, vm := range guests {
-				if r.last(vm).boot != boots[vm] && !strings.Contains(e.restarts, vm) {
-					t.Errorf("%s has restarted", vm)
-				}
-			}
-			for _, p := range r.PowerEvents(began) {
-				if allowed := e.victim == anyHost || e.victim == r.Host(p.Host).number; p.Asked == "set power 0" && !allowed {
-					t.Errorf("%s was fenced", p.Host)
-				}
-			}
-		})
-		if !passed {
-			return // the next event needs a healthy pair
-		}
-	}
-	t.Run("ten mirrors", r.continueTenMirrors)
-	t.Run("override", r.forceOldCopy) // it comes last, because it loses writes
+	playOnAMirror(t,
+		mirrorEvent{name: "migration and back", play: (*mirrorRig).migrateAndBack},
+		mirrorEvent{name: "second copy", play: (*mirrorRig).startByHand},
+		mirrorEvent{name: "conversion", play: (*mirrorRig).convert},
+	)
 }
 
-func (r *mirrorRig) addWebAndDB(t testing.TB) []string {
-	guests := []string{"web", "db"}
-	for i, vm := range guests {
-		r.addGuest(t, r.pair[i], vm, r.addMirror(t, vm), vm == "web")
-	}
-	r.awaitOrder(t, guests...)
-	return guests
+func TestMirrorLink(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "link out briefly", play: func(r *mirrorRig, t *testing.T) { r.link(t, false); r.sleep(10 * time.Second) }},
+		mirrorEvent{name: "link out for good", play: (*mirrorRig).loseLink, restarts: "web"},
+		mirrorEvent{name: "link out while cmand restarts", play: (*mirrorRig).loseLinkAndDaemon},
+	)
 }
 
-// repair connects all cables, and switches all hosts on.
-func (r *mirrorRig) repair(t *testing.T) {
-	r.link(t, true)
-	for _, h := range r.pair {
-		r.check(t, h.Mend(t.Context(), Public))
-		h.SetSwitch(Switch{})
-	}
-	r.switchOn(t, r.pair...)
+func TestMirrorAdministrator(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "administrator", play: (*mirrorRig).repairByHand, restarts: "web"},
+		mirrorEvent{name: "refused devices", play: (*mirrorRig).refuseDevices},
+		mirrorEvent{name: "renamed host", play: (*mirrorRig).renameHost},
+	)
 }
 
-func (r *mirrorRig) wantOn(t testing.TB, h *Host, vms ...string) {
-	t.Helper()
-	for _, vm := range vms {
-		if at := r.writes(t, vm).host; at != h {
-			t.Fatalf("%s writes on %s; want %s", vm, at.Name, h.Name)
-		}
-	}
+func TestMirrorDisk(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "disk fails", play: (*mirrorRig).failDisk},
+		mirrorEvent{name: "disk stalls", play: (*mirrorRig).stallDisk},
+	)
+}
+
+func TestMirrorFailedHost(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "power loss", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host2); r.wantOn(t, r.host1, "web", "db") }, restarts: "db", victim: 2},
+		mirrorEvent{name: "hang", play: func(r *mirrorRig, t *testing.T) { r.hang(t, r.host1); r.wantOn(t, r.host2, "web", "db") }, restarts: "web", victim: 1},
+		mirrorEvent{name: "link and then owner", play: (*mirrorRig).loseLinkAndOwner, restarts: "web", victim: 1},
+	)
+}
+
+func TestMirrorRollingReboot(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "rolling reboot", play: (*mirrorRig).rollReboot},
+	)
+}
+
+func TestMirrorBlackout(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "blackout", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.pair...); r.bootAlone(t, r.host1) }, restarts: "web db", victim: 2},
+		mirrorEvent{name: "blackout with an old host first", play: (*mirrorRig).bootOldHostFirst, restarts: "web db", victim: anyHost},
+	)
+}
+
+func TestMirrorAbsentHost(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "absent host", play: (*mirrorRig).missOutdating, restarts: "web db", victim: 1},
+	)
+}
+
+func TestMirrorOverride(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t).forceOldCopy(t) // it loses writes, so it is no event
 }
 
 func (r *mirrorRig) migrateAndBack(t *testing.T) {

@@ -10,37 +10,101 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
-// lostHostEvents returns the events in which host1 loses host2, or its own surroundings.
-func lostHostEvents() (events []mirrorEvent) {
-	for _, seconds := range []int{40, 180} { // the last is that of ccs --setup
-		events = append(events,
-			mirrorEvent{name: fmt.Sprint("cord ", seconds), restarts: "db", victim: 2, play: func(r *mirrorRig, t *testing.T) {
-				r.outlive(t, seconds, func() { r.pullCordOf(t, r.host2) })
-			}},
-			mirrorEvent{name: fmt.Sprint("hung host ", seconds), restarts: "db", victim: 2, play: func(r *mirrorRig, t *testing.T) {
-				r.outlive(t, seconds, func() { r.hang(t, r.host2) })
-			}})
-	}
-	stale := func(name string, play func(*mirrorRig, *testing.T)) mirrorEvent {
-		return mirrorEvent{name: name, play: play, restarts: "web db", victim: anyHost}
-	}
-	return append(events,
-		mirrorEvent{name: "cut off briefly", play: func(r *mirrorRig, t *testing.T) { r.writeAlone(t) }},
-		stale("stale host returns late", func(r *mirrorRig, t *testing.T) { r.returnLate(t, false) }),
-		stale("stale host returns late with the cable", func(r *mirrorRig, t *testing.T) { r.returnLate(t, true) }),
-		stale("stale host returns early", (*mirrorRig).returnEarly),
-		stale("stale host returns early with the cable", (*mirrorRig).returnEarlyWithCable),
-		stale("stale host has stood still", (*mirrorRig).standStill),
-		stale("stale host is rolled back", (*mirrorRig).returnRolledBack),
+func TestMirrorLostHost(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		pulledCord(40),
+		hungHost(40),
+		hungHost(180),
+	)
+}
+
+// TestMirrorPulledCord has the outage_timeout of ccs --setup.
+func TestMirrorPulledCord(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		pulledCord(180),
+	)
+}
+
+func TestMirrorLateReturn(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		staleHost("returns late", func(r *mirrorRig, t *testing.T) { r.returnLate(t, false) }),
+		staleHost("returns late with the cable", func(r *mirrorRig, t *testing.T) { r.returnLate(t, true) }),
+	)
+}
+
+func TestMirrorEarlyReturn(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		staleHost("returns early", (*mirrorRig).returnEarly),
+		staleHost("returns early with the cable", (*mirrorRig).returnEarlyWithCable),
+	)
+}
+
+func TestMirrorUnawareHost(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		staleHost("has stood still", (*mirrorRig).standStill),
+		staleHost("is rolled back", (*mirrorRig).returnRolledBack),
+	)
+}
+
+func TestMirrorWitness(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
 		mirrorEvent{name: "witness hangs", play: (*mirrorRig).loseWitnessAndCord, restarts: "db", victim: 2},
-		mirrorEvent{name: "alone without the switch and the witness", play: (*mirrorRig).stayAlone},
+	)
+}
+
+func TestMirrorAlone(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "cut off briefly", play: (*mirrorRig).writeAlone},
+		mirrorEvent{name: "without the switch and the witness", play: (*mirrorRig).stayAlone},
+	)
+}
+
+func TestMirrorAddress(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
 		mirrorEvent{name: "missing address", play: (*mirrorRig).loseAddress, restarts: "db", victim: 2},
 		mirrorEvent{name: "boot without the address", play: (*mirrorRig).bootWithoutAddress, restarts: "web db", victim: 2},
-		mirrorEvent{name: "boot without the volume", play: (*mirrorRig).bootWithoutVolume, restarts: "web", victim: 1},
+	)
+}
+
+func TestMirrorBoot(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t,
+		mirrorEvent{name: "without the volume", play: (*mirrorRig).bootWithoutVolume, restarts: "web", victim: 1},
 		mirrorEvent{name: "reboots by hand", play: (*mirrorRig).rebootByHand},
 	)
+}
+
+func TestMirrorOfTenDisks(t *testing.T) {
+	prereq.Long(t)
+	playOnAMirror(t).continueTenMirrors(t)
+}
+
+func pulledCord(outageTimeout int) mirrorEvent {
+	return mirrorEvent{name: fmt.Sprint("cord ", outageTimeout), restarts: "db", victim: 2, play: func(r *mirrorRig, t *testing.T) {
+		r.outlive(t, outageTimeout, func() { r.pullCordOf(t, r.host2) })
+	}}
+}
+
+func hungHost(outageTimeout int) mirrorEvent {
+	return mirrorEvent{name: fmt.Sprint("hung host ", outageTimeout), restarts: "db", victim: 2, play: func(r *mirrorRig, t *testing.T) {
+		r.outlive(t, outageTimeout, func() { r.hang(t, r.host2) })
+	}}
+}
+
+func staleHost(name string, play func(*mirrorRig, *testing.T)) mirrorEvent {
+	return mirrorEvent{name: "stale host " + name, play: play, restarts: "web db", victim: anyHost}
 }
 
 func (r *mirrorRig) pullCordOf(t testing.TB, h *Host) {
@@ -334,5 +398,4 @@ func (r *mirrorRig) continueTenMirrors(t *testing.T) {
 	r.sh(t, r.host2, "ln -s /dev/drbd$(drbdadm sh-minor disk0) "+named)
 	r.await(t, r.host1, bothReady+protected)
 	r.judge(t, "many")
-	r.sh(t, r.host1, "clusvcadm -d vm:many; clusvcadm -e vm:web; clusvcadm -e vm:db")
 }

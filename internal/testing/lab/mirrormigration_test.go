@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // heldStatus stands in for drbdsetup. It holds the last check of a migration, for which the guest is paused.
@@ -23,28 +25,46 @@ const (
 	afterHandover  = "after the handover"
 )
 
-func migrationFaults() (events []mirrorEvent) {
-	for _, fault := range []mirrorEvent{
-		{name: "link fails", play: func(r *mirrorRig, t *testing.T) { r.link(t, false) }},
-		{name: "source cmand is killed", play: func(r *mirrorRig, t *testing.T) { r.sh(t, r.host1, killDaemon) }},
-		{name: "target cmand is killed", play: func(r *mirrorRig, t *testing.T) { r.sh(t, r.host2, killDaemon) }},
-		{name: "source loses power", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host1) }, restarts: "web", victim: 1},
-		{name: "target loses power", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host2) }, restarts: "db", victim: 2},
-	} {
-		for _, moment := range []string{inTransfer, beforeHandover, afterHandover} {
-			if moment == beforeHandover && fault.name != "link fails" {
-				continue // for DRBD, that is the same as in the transfer
-			}
-			e := fault
-			if e.name += " " + moment; moment == afterHandover && fault.victim == 2 {
-				e.restarts += " web" // I33
-			}
-			e.play = func(r *mirrorRig, t *testing.T) { r.strikeMigration(t, moment, fault) }
-			events = append(events, e)
-		}
-	}
-	adjust := mirrorEvent{play: func(r *mirrorRig, t *testing.T) { r.both(t, "drbdadm adjust web || true") }} // DRBD may refuse
-	return append(events, mirrorEvent{name: "drbdadm adjust", play: func(r *mirrorRig, t *testing.T) { r.strikeMigration(t, beforeHandover, adjust) }})
+func TestMirrorMigrationWithoutLink(t *testing.T) {
+	prereq.Long(t)
+	cut := mirrorEvent{name: "link fails", play: func(r *mirrorRig, t *testing.T) { r.link(t, false) }}
+	playOnAMirror(t, inMigration(inTransfer, cut), inMigration(beforeHandover, cut), inMigration(afterHandover, cut))
+}
+
+// For DRBD, the faults of the next tests are the same before the handover as in the transfer.
+
+func TestMirrorMigrationWithoutCmand(t *testing.T) {
+	prereq.Long(t)
+	source := mirrorEvent{name: "source cmand is killed", play: func(r *mirrorRig, t *testing.T) { r.sh(t, r.host1, killDaemon) }}
+	target := mirrorEvent{name: "target cmand is killed", play: func(r *mirrorRig, t *testing.T) { r.sh(t, r.host2, killDaemon) }}
+	playOnAMirror(t, inMigration(inTransfer, source), inMigration(afterHandover, source), inMigration(inTransfer, target), inMigration(afterHandover, target))
+}
+
+func TestMirrorMigrationWithoutSource(t *testing.T) {
+	prereq.Long(t)
+	off := mirrorEvent{name: "source loses power", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host1) }, restarts: "web", victim: 1}
+	playOnAMirror(t, inMigration(inTransfer, off), inMigration(afterHandover, off))
+}
+
+func TestMirrorMigrationWithoutTarget(t *testing.T) {
+	prereq.Long(t)
+	off := mirrorEvent{name: "target loses power", play: func(r *mirrorRig, t *testing.T) { r.switchOff(t, r.host2) }, restarts: "db", victim: 2}
+	late := off
+	late.restarts += " web" // I33
+	playOnAMirror(t, inMigration(inTransfer, off), inMigration(afterHandover, late))
+}
+
+func TestMirrorMigrationBesideAdjust(t *testing.T) {
+	prereq.Long(t)
+	adjust := mirrorEvent{name: "drbdadm adjust", play: func(r *mirrorRig, t *testing.T) { r.both(t, "drbdadm adjust web || true") }} // DRBD may refuse
+	playOnAMirror(t, inMigration(beforeHandover, adjust))
+}
+
+func inMigration(moment string, fault mirrorEvent) mirrorEvent {
+	e := fault
+	e.name += " " + moment
+	e.play = func(r *mirrorRig, t *testing.T) { r.strikeMigration(t, moment, fault) }
+	return e
 }
 
 func (r *mirrorRig) strikeMigration(t *testing.T, moment string, fault mirrorEvent) {

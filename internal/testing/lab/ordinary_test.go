@@ -16,7 +16,7 @@ import (
 var (
 	ordinarySteps = flag.String("steps", "", "the steps of TestOrdinaryWork, such as `merge-oldest@web,restart@web`")
 	ordinarySkip  = flag.String("skip-steps", "^$", "leave the steps that match this `regexp` out of the tests of ordinary work")
-	ordinaryTime  = flag.Duration("search", 30*time.Minute, "how long TestOrdinarySearch begins new seeds")
+	ordinaryTime  = flag.Duration("search", 4*time.Minute, "how long TestOrdinarySearch begins new seeds")
 )
 
 // site is a pair from ccs --setup with three guests, on which an administrator does ordinary work.

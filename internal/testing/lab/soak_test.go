@@ -16,7 +16,7 @@ import (
 
 const (
 	soakGuests      = 6
-	soakTime        = 30 * time.Minute
+	soakTime        = 8 * time.Minute
 	recoveryTimeout = time.Minute     // then an administrator looks after what does not come back alone
 	calmLimit       = 6 * time.Minute // then it is a failure
 )

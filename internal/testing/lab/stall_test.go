@@ -3,6 +3,7 @@ package lab
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,12 +20,34 @@ const (
 	awayFile  = "/run/libvirt/away" // libvirtd's socket, while it is away
 )
 
-// TestStalls takes from host1 what surrounds its cmand, while nothing happens
-// and while cmand starts, a machine migrates, a configuration is pushed: no host
-// leaves the ring, no machine ends, no host is fenced. The faults are applied
-// together for some seconds, and then each one alone for a minute.
-func TestStalls(t *testing.T) {
+func TestStallsTogether(t *testing.T)  { prereq.Long(t); stalls(t, 12*time.Second, stillStanding()) }
+func TestStallsOfTheLog(t *testing.T)  { prereq.Long(t); stalls(t, time.Minute, faultsOf("log")...) }
+func TestStallsOfDNS(t *testing.T)     { prereq.Long(t); stalls(t, time.Minute, faultsOf("DNS|resolv")...) }
+func TestStallsOfTheDisk(t *testing.T) { prereq.Long(t); stalls(t, time.Minute, faultsOf("disk")...) }
+func TestStallsOfLibvirt(t *testing.T) {
 	prereq.Long(t)
+	stalls(t, time.Minute, faultsOf("libvirtd")...)
+}
+func TestStallsOfSSH(t *testing.T) { prereq.Long(t); stalls(t, time.Minute, faultsOf("sshd")...) }
+func TestStallsOfTheSocket(t *testing.T) {
+	prereq.Long(t)
+	stalls(t, time.Minute, faultsOf("^the socket")...)
+}
+
+// faultsOf returns each fault whose name matches as a set of its own.
+func faultsOf(pattern string) (sets [][]stallFault) {
+	for _, f := range stallFaults {
+		if regexp.MustCompile(pattern).MatchString(f.name) {
+			sets = append(sets, []stallFault{f})
+		}
+	}
+	return sets
+}
+
+// stalls takes from host1 what surrounds its cmand, while nothing happens
+// and while cmand starts, a machine migrates, a configuration is pushed: no host
+// leaves the ring, no machine ends, no host is fenced. The faults of a set are applied together.
+func stalls(t *testing.T, length time.Duration, sets ...[]stallFault) {
 	r := &stallRig{rig: newRig(t, 2)}
 	r.daemon, r.timeout = `override_time="2"`, 60
 	r.devices = func(h *Host) string { return ipmi("power-"+h.Name, h.PowerAddress(), `action="off"`) }
@@ -42,12 +65,9 @@ func TestStalls(t *testing.T) {
 		{"a machine migrates", r.move},
 		{"a configuration is pushed", r.push},
 	} {
-		if !t.Run(phase.name, func(t *testing.T) { r.stall(t, phase.do, 12*time.Second, stillStanding()) }) {
-			t.FailNow() // the next would begin from nowhere
-		}
-		for _, f := range stallFaults {
-			if !t.Run(phase.name+", "+f.name, func(t *testing.T) { r.stall(t, phase.do, time.Minute, []stallFault{f}) }) {
-				t.FailNow()
+		for _, faults := range sets {
+			if !t.Run(phase.name+", "+faults[0].name, func(t *testing.T) { r.stall(t, phase.do, length, faults) }) {
+				t.FailNow() // the next would begin from nowhere
 			}
 		}
 	}
