@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -152,7 +153,7 @@ func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*pr
 		theirs, _ := backup.Load([]byte(found.text))
 		returns := l.config.NodeByName(n.Name) != nil && (found.text == "" || theirs != nil && theirs.Name == l.config.Name)
 		if used := found.text != "" || found.hasRun || found.running || found.exists(); used && !returns {
-			p.add(n.Name, "it already has a cluster.conf, a corosync key or state; run ccs --retirenode in its cluster, or move %s and %s away", "/etc/cluster", defaultStateDir)
+			p.add(n.Name, "it already has a cluster.conf, a corosync key or state; run ccs --retirenode in its cluster, or move %s and %s away", "/etc/cluster", cluster.StateDir)
 		}
 		if ours, err := l.readKeys(ctx, l.config.KeyFile); err != nil {
 			p.add(c.hostName(), "%v", err)

@@ -15,11 +15,7 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-const (
-	keySize = 256 // in bytes; the size that corosync-keygen writes
-	// defaultStateDir is cmand's state directory. It contains a config directory once cmand has run.
-	defaultStateDir = "/var/lib/cmand"
-)
+const keySize = 256 // in bytes; the size that corosync-keygen writes
 
 // keyPair is the content of a node's corosync key files. A missing file is an empty string.
 type keyPair struct {

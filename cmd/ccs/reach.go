@@ -19,6 +19,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/proc"
@@ -31,7 +32,7 @@ func here(conf string) *shellHost {
 	return &shellHost{
 		name:     "this node",
 		conf:     conf,
-		stateDir: defaultStateDir,
+		stateDir: cluster.StateDir,
 		lastRead: new(string),
 		hold:     atomicfile.Lock,
 		client:   wire.New(""),
@@ -55,7 +56,7 @@ func here(conf string) *shellHost {
 func there(conn *ssh.Conn, conf, socket string) *shellHost {
 	return &shellHost{
 		conf:     conf,
-		stateDir: defaultStateDir,
+		stateDir: cluster.StateDir,
 		lastRead: new(string),
 		hold:     func(ctx context.Context, file string) (func(), error) { return hold(ctx, conn, file) },
 		client:   wire.Over(func(context.Context) (net.Conn, error) { return conn.Dial("unix", socket) }),

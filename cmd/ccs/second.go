@@ -48,7 +48,7 @@ func (c *command) joinSecond(ctx context.Context, text []byte, config *conf.Conf
 	if p.hosts[n.Name] != nil {
 		found := p.inspect(ctx, n.Name, config.KeyFile)
 		if found.text != "" && found.text != string(next) || found.hasRun || found.running {
-			p.add(n.Name, "it already has a cluster.conf or state; run ccs --retirenode in its cluster, or move %s and %s away", "/etc/cluster", defaultStateDir)
+			p.add(n.Name, "it already has a cluster.conf or state; run ccs --retirenode in its cluster, or move %s and %s away", "/etc/cluster", cluster.StateDir)
 		}
 	}
 	if err := c.finishPreflight(ctx, p, config.Port, p.names); err != nil {

@@ -18,14 +18,13 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/alert"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
 )
 
 var version = "unknown" // set by the linker
 
 const letters = "dfhV"
-
-const stateDir = "/var/lib/cmand"
 
 const usage = `Usage:
 
@@ -50,7 +49,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	d := &daemon{client: wire.New(""), dirs: scriptDirs{"/etc/cluster/cman-notify.d", alert.Dir},
-		outboxFile: stateDir + "/messages.json", results: alert.Results{StateDir: stateDir}, procDir: "/proc",
+		outboxFile: cluster.StateDir + "/messages.json", results: alert.Results{StateDir: cluster.StateDir}, procDir: "/proc",
 		log: slog.New(slog.NewTextHandler(stderr, nil)), output: os.Stderr, limit: time.Minute, pause: 2 * time.Second}
 	test := false
 	for opt, err := range getopt.Parse(args[1:], letters, "test") {

@@ -10,7 +10,6 @@ import (
 
 	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/host/qdisk"
-	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/blockdev"
@@ -34,8 +33,7 @@ func (c command) create(path, label string) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // a new cluster has none
 		return fmt.Errorf("cannot tell whether a service uses %s: %w", path, err)
 	}
-	users := overwrite.Users{VMs: startguard.Guard{StateDir: "/var/lib/cmand"}.Managed(), Services: conf.StorageUsesOf(text)}
-	if err := users.CheckUnused(path); err != nil {
+	if err := overwrite.StoredUsers("", conf.StorageUsesOf(text)).CheckUnused(path); err != nil {
 		return fmt.Errorf("%w; choose an unused device", err)
 	}
 	device, err := qdisk.Open(path, os.O_RDWR|os.O_EXCL)

@@ -20,7 +20,6 @@ import (
 
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/overwrite"
-	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/blockdev"
@@ -155,7 +154,8 @@ func (q Request) checkDevice(ctx context.Context, r Reply) (blank bool, _ error)
 			return false, err
 		}
 	}
-	users := overwrite.Users{VMs: startguard.Guard{StateDir: "/var/lib/cmand"}.Managed(), Services: q.Uses, QuorumDisk: q.QuorumDisk}
+	users := overwrite.StoredUsers("", q.Uses)
+	users.QuorumDisk = q.QuorumDisk
 	return true, users.Check(ctx, q.Device)
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"fangnetz/internal/host/overwrite"
 	"fangnetz/internal/host/qdisk"
-	"fangnetz/internal/host/startguard"
 	"fangnetz/internal/sys/blockdev"
 	"fangnetz/internal/sys/mounts"
 )
@@ -57,15 +56,10 @@ func (h Host) inspectDevice(ctx context.Context, r Request, p *Place) (err error
 	if p.Exists, err = isIdleWitness(ctx, p.Path, r.Owner); err != nil {
 		return err
 	}
-	if err := h.users(r).CheckUnused(p.Path); err != nil || p.Exists {
+	if err := overwrite.StoredUsers(h.Root, r.Uses).CheckUnused(p.Path); err != nil || p.Exists {
 		return err
 	}
 	return checkBlank(p.Path) // stricter than the test of the content in Users.Check, because the probe is not undone
-}
-
-// users includes the managed VMs that no libvirt has defined, if the start guard lists them.
-func (h Host) users(r Request) overwrite.Users {
-	return overwrite.Users{Root: h.Root, VMs: startguard.Guard{StateDir: h.Root + "/var/lib/cmand"}.Managed(), Services: r.Uses}
 }
 
 func (h Host) inspectFile(ctx context.Context, r Request, p *Place) error {
@@ -91,7 +85,7 @@ func (h Host) inspectFile(ctx context.Context, r Request, p *Place) error {
 	info, err := os.Lstat(p.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return h.users(r).Check(ctx, p.Path)
+		return overwrite.StoredUsers(h.Root, r.Uses).Check(ctx, p.Path)
 	case err != nil:
 		return err
 	case info.Mode().IsRegular():

@@ -24,6 +24,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
 	"fangnetz/internal/sys/proc"
 )
@@ -48,7 +49,7 @@ func Run(args []string, unchecked, stderr io.Writer) int {
 			&cli.StringFlag{Name: "config", Usage: "read cluster.conf from `FILE`", Value: "/etc/cluster/cluster.conf", Destination: &p.config},
 			&cli.StringFlag{Name: "socket", Usage: "listen for commands on the socket `FILE`", Value: wire.Socket, Destination: &p.socket},
 			&cli.StringFlag{Name: "run-dir", Usage: "keep corosync's files in `DIR`", Value: "/run/cluster", Destination: &p.runDir},
-			&cli.StringFlag{Name: "state-dir", Usage: "store persistent state and VM definitions in `DIR`", Value: "/var/lib/cmand", Destination: &p.stateDir},
+			&cli.StringFlag{Name: "state-dir", Usage: "store persistent state and VM definitions in `DIR`", Value: cluster.StateDir, Destination: &p.stateDir},
 			&cli.StringFlag{Name: "log-dir", Usage: "write rgmanager.log and fenced.log in `DIR`", Value: "/var/log/cluster", Destination: &p.logDir},
 			&cli.StringFlag{Name: "watchdog", Usage: "reset a hung node with the watchdog device `FILE`; empty disables it", Value: "/dev/watchdog", Destination: &p.watchdog},
 		},

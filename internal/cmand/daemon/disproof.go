@@ -28,7 +28,7 @@ func stillWrites(ctx context.Context, w Witness, c *conf.Config, node cluster.No
 	}
 	end := time.Now().Add(c.QuorumDisk.Timeout + c.QuorumDisk.Interval + pulseMargin)
 	for pulse := w.Pulse(ctx, node); pulse.Beats; pulse = w.Pulse(ctx, node) {
-		if wait.Sleep(ctx, deviceInterval) != nil || time.Now().After(end.Add(pulse.Lag)) {
+		if wait.Sleep(ctx, deviceInterval) != nil || pulse.Overdue(time.Now(), end) {
 			return true
 		}
 	}

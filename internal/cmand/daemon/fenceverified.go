@@ -34,7 +34,7 @@ func (v verifiedRunner) Method(ctx context.Context, c *conf.Config, node cluster
 	}
 	end := time.Now().Add(c.RingTimeout())
 	for pulse := v.witness.Pulse(ctx, node); pulse.Continues(before); pulse = v.witness.Pulse(ctx, node) {
-		if time.Now().After(end.Add(pulse.Lag)) {
+		if pulse.Overdue(time.Now(), end) {
 			tried[len(tried)-1].Error = cluster.StillWrites
 			return tried, errors.New(cluster.StillWrites)
 		}

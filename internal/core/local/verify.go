@@ -87,7 +87,7 @@ func (c *Core) listened(a CheckReachable, l ReachabilityChecked) {
 	}
 	result := *a.result
 	if mayRunOutside := l.Err != nil || l.Reachable && !l.Member; mayRunOutside || l.Pulse.Continues(t.pulse) {
-		if c.now.Before(a.deadline.Add(l.Pulse.Lag)) {
+		if !l.Pulse.Overdue(c.now, a.deadline) {
 			c.start(c.task(a, ""))
 			return
 		}

@@ -52,7 +52,7 @@ func (u use) overlaps(other use) bool {
 		return true
 	}
 	sameName := func(name string) bool {
-		return slices.Contains(other.Names, name) && (!isDevice(name) || clusterWide.MatchString(name) || u.vm.meets(other.vm))
+		return slices.Contains(other.Names, name) && (!cluster.InDev(name) || clusterWide.MatchString(name) || u.vm.meets(other.vm))
 	}
 	if !u.Device.Differs(other.Device) && slices.ContainsFunc(u.Names, sameName) {
 		return true

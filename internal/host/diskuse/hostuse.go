@@ -26,7 +26,7 @@ func FlushCache(image string, id blockdev.ID) error {
 // FlushCaches flushes the cache of each of the VM's devices that this node has. It accesses no image file.
 func (vm VM) FlushCaches() (err error) {
 	for _, image := range vm.Images {
-		if name := image.Names[len(image.Names)-1]; isDevice(name) || strings.HasPrefix(name, domxml.VolumePrefix) {
+		if name := image.Names[len(image.Names)-1]; cluster.InDev(name) || strings.HasPrefix(name, domxml.VolumePrefix) {
 			err = errors.Join(err, FlushCache(name, image.Device))
 		}
 	}

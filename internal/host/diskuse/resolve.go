@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/blockdev"
 )
@@ -21,10 +22,10 @@ func Resolve(image string) string {
 			}
 		}
 	}
-	if !filepath.IsAbs(image) || isDevice(image) {
+	if !filepath.IsAbs(image) || cluster.InDev(image) {
 		return image
 	}
-	if link, err := os.Readlink(image); err == nil && isDevice(link) {
+	if link, err := os.Readlink(image); err == nil && cluster.InDev(link) {
 		return filepath.Clean(link)
 	}
 	if real, err := filepath.EvalSymlinks(image); err == nil {
@@ -32,8 +33,6 @@ func Resolve(image string) string {
 	}
 	return image
 }
-
-func isDevice(path string) bool { return strings.HasPrefix(path, "/dev/") }
 
 // deviceOf returns the block device that the names of an image mean on this node, if any.
 func deviceOf(names []string) blockdev.Device { return blockdev.Named("", names[len(names)-1]) }

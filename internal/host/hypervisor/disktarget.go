@@ -53,7 +53,7 @@ func (h *Host) PlanDiskMove(ctx context.Context, name string, mv cluster.DiskMov
 	case target.IsDevice:
 	case target.Exists:
 		err = fmt.Errorf("%s %w; choose another name, or delete it if a failed move has left it and no VM uses it", mv.To, overwrite.ErrExists)
-	case storage.IsDevice(mv.To):
+	case cluster.InDev(mv.To):
 		err = fmt.Errorf("the device %s does not exist on %s; activate it there first", mv.To, h.node)
 	default:
 		probe = filepath.Join(filepath.Dir(mv.To), probePrefix+rand.Text())

@@ -134,7 +134,7 @@ func newHost(uri string) *Host {
 	if uri == "" || uri == "auto" {
 		uri = conf.DefaultURI
 	}
-	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {}, findReplicas: replicasOf,
+	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: cluster.StateDir, limits: defaultLimits, note: func(string, string) {}, findReplicas: replicasOf,
 		residents: openResidents(""), starts: new(qemuproc.Starts), damaged: func(cluster.Damage) {},
 		volumes: volumeState{shell: storage.LocalShell}, daemons: map[string][]*conn{}, stopped: map[string]string{}}
 }

@@ -6,10 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 )
@@ -88,7 +88,7 @@ func (h *Host) PrepareDisks(ctx context.Context, domain domxml.Domain, record vm
 			if d.Transient {
 				os.Remove(cmp.Or(d.Path(), diskuse.Resolve(d.Image())) + ".TRANSIENT-" + domain.Name) // libvirt reports one that remains
 			}
-			if d.Source.File == "" || strings.HasPrefix(d.Source.File, "/dev/") {
+			if d.Source.File == "" || cluster.InDev(d.Source.File) {
 				err = cmp.Or(err, diskuse.FlushCache(d.Image(), record.Storage[d.Image()].Device))
 			}
 		}

@@ -6,7 +6,6 @@ import (
 
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/drbd"
-	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 )
@@ -35,7 +34,7 @@ func (h *Host) GuestRuns(name string) (runs bool, handover cluster.Handover) {
 func (h *Host) pathsOf(ctx context.Context, images []domxml.Disk) (paths []string) {
 	for _, image := range images {
 		path := image.Image()
-		if !storage.IsDevice(path) && drbd.Loaded("") {
+		if !cluster.InDev(path) && drbd.Loaded("") {
 			path, _ = onStorage(ctx, h, path, func() (string, error) { return diskuse.Resolve(image.Image()), nil }) // the start reports a hang
 		}
 		paths = append(paths, path)

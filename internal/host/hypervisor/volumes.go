@@ -14,6 +14,7 @@ import (
 
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/ssh"
@@ -56,7 +57,7 @@ type volumeUse struct {
 func blockDevices(images []domxml.Disk) (devices []blockDevice) {
 	for _, image := range images {
 		path := cmp.Or(image.Source.Dev, image.Source.File)
-		if storage.IsDevice(path) && !slices.ContainsFunc(devices, func(d blockDevice) bool { return d.path == path }) {
+		if cluster.InDev(path) && !slices.ContainsFunc(devices, func(d blockDevice) bool { return d.path == path }) {
 			devices = append(devices, blockDevice{path, bool(image.Shareable || image.ReadOnly)})
 		}
 	}
@@ -143,7 +144,7 @@ func (h *Host) refreshVolumes(ctx context.Context, on storage.Shell, name string
 	defer cancel()
 	var paths []string
 	for _, d := range images {
-		if d.Source.File == "" || storage.IsDevice(d.Source.File) { // the lookup of a file could hang
+		if d.Source.File == "" || cluster.InDev(d.Source.File) { // the lookup of a file could hang
 			paths = append(paths, diskuse.Resolve(d.Image()))
 		}
 	}

@@ -157,9 +157,6 @@ func (sh Shell) List(ctx context.Context) (Volumes, error) {
 	return volumes, nil
 }
 
-// IsDevice reports whether a path can name a logical volume.
-func IsDevice(path string) bool { return strings.HasPrefix(path, "/dev/") }
-
 // Find returns the volume that a device path names. The path need not exist.
 func (vs Volumes) Find(path string) (Volume, bool) {
 	for _, v := range vs {

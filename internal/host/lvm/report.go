@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"fangnetz/internal/model/cluster"
 )
 
 // Command runs a program on this node and returns its standard output. Its methods run LVM reports
@@ -106,7 +108,7 @@ func (sh Shell) Layout(ctx context.Context) (Layout, error) {
 	layout := Layout{}
 	for _, f := range rows {
 		for _, key := range []string{f[0], f[0] + "/" + f[1]} {
-			if IsDevice(f[2]) && !slices.Contains(layout[key], f[2]) {
+			if cluster.InDev(f[2]) && !slices.Contains(layout[key], f[2]) {
 				layout[key] = append(layout[key], f[2])
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/model/cluster"
 )
 
 // rereadInterval is how often the configuration is read although no file in drbd.ConfigDir has changed.
@@ -122,7 +123,7 @@ func (k *Keeper) describe(r *resource, in Inventory, fresh bool) {
 // devicePaths returns the images in /dev, each also with the target of its link.
 func devicePaths(images []string) (paths []string) {
 	for _, path := range images {
-		if strings.HasPrefix(path, "/dev/") {
+		if cluster.InDev(path) {
 			target, _ := filepath.EvalSymlinks(path) // the resource may be down
 			paths = append(paths, filepath.Clean(path), target)
 		}

@@ -12,6 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/host/diskuse"
+	"fangnetz/internal/host/startguard"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/blockdev"
 )
@@ -23,6 +25,11 @@ type Users struct {
 	Services   conf.StorageUses
 	QuorumDisk string // its path, if cluster.conf has one
 	Except     string // a VM that does not count
+}
+
+// StoredUsers returns the users for a program that cannot ask cmand. The VMs are those that cmand has stored.
+func StoredUsers(root string, services conf.StorageUses) Users {
+	return Users{Root: root, VMs: startguard.Guard{StateDir: root + cluster.StateDir}.Managed(), Services: services}
 }
 
 // ErrUnreadable means that this host cannot open the device, as on a DRBD secondary.

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/mounts"
 )
 
@@ -34,7 +35,7 @@ func FitnessOf(m mounts.Mount) Fitness {
 // StorageOf returns the kind of storage that holds a path, and rates it. It can block on that storage. `root` is a
 // prefix that only tests set.
 func StorageOf(root, path string) (kind string, _ Fitness) {
-	if strings.HasPrefix(path, "/dev/") {
+	if cluster.InDev(path) {
 		device, _ := filepath.EvalSymlinks(root + path)
 		for _, driver := range []string{"rbd", "nbd", "nvme"} {
 			if strings.HasPrefix(filepath.Base(device), driver) {

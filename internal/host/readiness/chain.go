@@ -7,13 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/host/diskuse"
 	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/model/vmrecord"
 )
@@ -117,7 +117,7 @@ func fileOf(d domxml.Disk) string {
 
 // IsImageFile reports whether the name of an image is that of a file.
 func IsImageFile(image string) bool {
-	return filepath.IsAbs(image) && !strings.HasPrefix(image, "/dev/")
+	return filepath.IsAbs(image) && !cluster.InDev(image)
 }
 
 // FileState changes when a file or directory does. Its times are in Unix nanoseconds on the storage's clock.

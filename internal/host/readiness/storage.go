@@ -231,7 +231,7 @@ func (c *vmCheck) isOldCopy(ctx context.Context, name string, d domxml.Disk, l s
 func (c *vmCheck) watchSize(path string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if strings.HasPrefix(path, "/dev/") && !slices.Contains(c.blockPaths, path) {
+	if cluster.InDev(path) && !slices.Contains(c.blockPaths, path) {
 		c.blockPaths = append(c.blockPaths, path)
 	}
 }

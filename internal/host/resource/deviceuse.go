@@ -190,7 +190,7 @@ func (t *task) resolveDevice() string {
 
 // deviceOf returns the number of a mount's device. btrfs has a device number of its own.
 func deviceOf(m mounts.Mount) string {
-	if m.Type == "btrfs" && strings.HasPrefix(m.Device, "/dev/") {
+	if m.Type == "btrfs" && cluster.InDev(m.Device) {
 		return cmp.Or(blockdev.Number(m.Device), m.Number)
 	}
 	return m.Number

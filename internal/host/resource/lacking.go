@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"fangnetz/internal/model/cluster"
@@ -53,7 +52,7 @@ func (t *task) lacksLink() bool {
 
 // lacksDevice reports whether the resource has a block device that this node cannot read.
 func (t *task) lacksDevice() bool {
-	if !strings.HasPrefix(devicePath(t.device()), "/dev/") {
+	if !cluster.InDev(devicePath(t.device())) {
 		return false
 	}
 	_, err := t.run("dd", "if="+t.resolveDevice(), "of=/dev/null", "bs=4096", "count=1", "iflag=direct")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/host/lvm"
+	"fangnetz/internal/model/cluster"
 )
 
 // inquorateRelease is the timeout for deactivating a volume on a node without quorum, where DLM does not
@@ -112,7 +113,7 @@ func (t *task) mountDevice() error {
 
 // onSharedDevice calls f if the resource's device is a volume of a shared volume group.
 func (t *task) onSharedDevice(f func(lvm.Volume) error) error {
-	if !lvm.IsDevice(t.device()) {
+	if !cluster.InDev(t.device()) {
 		return nil
 	}
 	all, err := t.sharedVolumes()

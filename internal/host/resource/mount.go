@@ -295,7 +295,7 @@ func (t *task) attach(v volume) error {
 	if err == nil {
 		err = t.mountVolume(v)
 	}
-	if err != nil && number == "" && strings.HasPrefix(v.device, "/dev/") {
+	if err != nil && number == "" && cluster.InDev(v.device) {
 		return lacking(err)
 	}
 	return err

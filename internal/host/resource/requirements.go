@@ -51,13 +51,13 @@ type requirementWalk struct {
 func (w *requirementWalk) add(t *task, p *TreeNode) {
 	typ, why := p.Resource.Type, ""
 	disk := typ.Name == "fs" || typ.Name == "clusterfs"
-	if path := devicePath(t.device()); disk && w.identifiable && strings.HasPrefix(path, "/dev/") {
+	if path := devicePath(t.device()); disk && w.identifiable && cluster.InDev(path) {
 		w.Disks = append(w.Disks, t.hostMounts(path))
 	}
 	switch {
 	case typ.Name == "ip" && w.network:
 		why = w.address(t)
-	case disk && w.devices && strings.HasPrefix(t.device(), "/dev/"):
+	case disk && w.devices && cluster.InDev(t.device()):
 		w.Devices = append(w.Devices, t.device())
 	case disk && w.devices && devicePath(t.device()) != t.device() && missingFile("/run/udev/control") == "" && !lvm.Enabled(""):
 		w.Devices = append(w.Devices, devicePath(t.device()))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/host/lvm"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/blockdev"
 )
@@ -38,13 +39,10 @@ func HasVolumes(root string) bool { return lvm.Enabled(root) }
 // volumes of other VMs.
 func Bypasses(root string, p domxml.Pool) bool { return p.Type == "logical" && HasVolumes(root) }
 
-// IsDevice reports whether a path can name a Volume.
-func IsDevice(path string) bool { return lvm.IsDevice(path) }
-
 // Volumes returns the logical volumes of all shared volume groups, which need activation. It returns nil
 // without running LVM if none of the paths can name a volume.
 func Volumes(ctx context.Context, root string, local Shell, paths []string) (lvm.Volumes, error) {
-	if !slices.ContainsFunc(paths, IsDevice) || !HasVolumes(root) {
+	if !slices.ContainsFunc(paths, cluster.InDev) || !HasVolumes(root) {
 		return nil, nil
 	}
 	return local.List(ctx)

@@ -20,7 +20,7 @@ func (lvmDriver) name() string { return "lvm" }
 var lvmReports = Target{Need: cluster.Need{Kind: cluster.NeedDevice, Name: "scan of LVM"}, Driver: "lvm"}
 
 func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {
-	if !lvm.IsDevice(d.Path()) || !lvm.Enabled(s.Root) {
+	if !cluster.InDev(d.Path()) || !lvm.Enabled(s.Root) {
 		return Location{}, false
 	}
 	here, active := blockDriver{}.locate(ctx, s, d)
@@ -67,7 +67,7 @@ func (s *Survey) logicalVolumes(ctx context.Context) (lvm.Volumes, error) {
 // CheckReleasable returns an error if other nodes could not use the images of a VM even after the VM has
 // stopped on this node.
 func (s *Survey) CheckReleasable(ctx context.Context, images []domxml.Disk) error {
-	if !slices.ContainsFunc(images, func(d domxml.Disk) bool { return lvm.IsDevice(d.Path()) }) {
+	if !slices.ContainsFunc(images, func(d domxml.Disk) bool { return cluster.InDev(d.Path()) }) {
 		return nil
 	}
 	all, _ := s.logicalVolumes(ctx) // The error is ignored here, because Survey.Locate reports it.

@@ -24,6 +24,10 @@ func (p Pulse) Continues(earlier Pulse) bool {
 	return p.Beats && (earlier.Boot == 0 || earlier.Boot == p.Boot)
 }
 
+// Overdue reports whether the heartbeats of a node that is off would have ended by now. On a fast witness, they end
+// by the deadline.
+func (p Pulse) Overdue(now, deadline time.Time) bool { return !now.Before(deadline.Add(p.Lag)) }
+
 // Interrupted reports whether the heartbeats of an earlier pulse have ended, and not by the fault that has cut the node
 // off. On a slow witness, Beats outlasts that fault.
 func (p Pulse) Interrupted(earlier Pulse) bool {

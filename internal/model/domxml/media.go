@@ -3,7 +3,8 @@ package domxml
 import (
 	"slices"
 	"strconv"
-	"strings"
+
+	"fangnetz/internal/model/cluster"
 )
 
 // LeftOut reports whether the drive of a running guest is empty because its start lacked the medium. libvirt then keeps
@@ -47,7 +48,7 @@ func (d Disk) bootClass() string {
 // Dispensable reports whether the VM may start without one of its disks, if that has been deleted: the disk is a CD
 // image in a file, and its startupPolicy is optional. Without a policy, the VM must boot from another disk.
 func (d *Domain) Dispensable(disk Disk) bool {
-	inFile := disk.Source.Volume != "" || disk.Source.File != "" && !strings.HasPrefix(disk.Source.File, "/dev/")
+	inFile := disk.Source.Volume != "" || disk.Source.File != "" && !cluster.InDev(disk.Source.File)
 	if disk.Device != "cdrom" || !inFile {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/blockdev"
@@ -191,16 +192,15 @@ func (r Record) media() (images []string) {
 // devices returns the images that may be block devices. It includes those on which the VM has yet to run, because its
 // first start can be on another node.
 func (r Record) devices() (images []string) {
-	inDev := func(image string) bool { return strings.HasPrefix(image, "/dev/") }
 	for _, d := range r.Disks {
-		if place := r.Storage[d.Source]; inDev(d.Source) || place.spansNodes() && place.Mount == "" {
+		if place := r.Storage[d.Source]; cluster.InDev(d.Source) || place.spansNodes() && place.Mount == "" {
 			images = append(images, d.Source)
 		}
-		images = append(images, slices.DeleteFunc(slices.Clone(d.Backing), func(image string) bool { return !inDev(image) })...)
+		images = append(images, slices.DeleteFunc(slices.Clone(d.Backing), func(image string) bool { return !cluster.InDev(image) })...)
 	}
 	if strings.Contains(r.Definition, "/dev/") || r.File.Named != nil {
 		for _, image := range slices.Sorted(maps.Values(r.namedImages())) {
-			if inDev(image) {
+			if cluster.InDev(image) {
 				images = append(images, image)
 			}
 		}

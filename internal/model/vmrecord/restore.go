@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/blockdev"
@@ -108,7 +108,7 @@ func withDisksOf(present, definition string) (string, error) {
 
 // checkNoWitness returns an error if a name of the VM's disks leads to the quorum disk on this node.
 func (k Keeper) checkNoWitness(ctx context.Context, svc conf.Service, storage StorageMap) error {
-	if k.Conf == nil || k.Conf.QuorumDisk == nil || !strings.HasPrefix(k.Conf.QuorumDisk.Device, "/dev/") {
+	if k.Conf == nil || k.Conf.QuorumDisk == nil || !cluster.InDev(k.Conf.QuorumDisk.Device) {
 		return nil
 	}
 	witness, _ := k.Host.Locate(ctx, svc, k.Conf.QuorumDisk.Device) // an unknown identity overlaps nothing
