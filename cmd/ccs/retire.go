@@ -46,6 +46,8 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 		if err = c.eraseNode(ctx, l, name); known && errors.Is(err, fs.ErrNotExist) {
 			c.println("%s has already been removed, and has no cluster.conf.", name)
 			return nil
+		} else if known && err != nil {
+			return fmt.Errorf("%s has already been removed, but nothing was erased there: %w", name, err)
 		} else if err != nil {
 			err = fmt.Errorf("it is not in cluster.conf, and nothing was erased: %w", err)
 		}
@@ -328,6 +330,12 @@ const eraseScript = `set -e; [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -name
 rm -f "$k" "$k` + conf.PendingKeySuffix + `" "$k` + conf.RevokedKeySuffix + `" "$r"/authkey* "$r/corosync.conf"
 for copy in "$f"?*; do [ "$copy" = "$f.example" ] || rm -f "$copy"; done; rm -f "$f"`
 
+// mayHaveQuorum is false for a removed node that has booted, and waits for its cluster in vain.
+func mayHaveQuorum(ctx context.Context, h host) bool {
+	state, _, err := h.status(ctx)
+	return !errors.Is(err, errDown) && (err != nil || state.Quorate)
+}
+
 // eraseNode deletes the cluster's files from a former node. It refuses any other host.
 func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 	h, err := c.shellOn(ctx, name)
@@ -346,8 +354,8 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 		return err
 	case theirs.Name != l.config.Name || listed == "" || !knowsAMember || theirs.Version > l.config.Version:
 		return fmt.Errorf("its cluster.conf does not show it as a former node of cluster %q", l.config.Name)
-	case mayRun(ctx, h):
-		return errors.New("cmand is running there; stop it with ccs -h " + name + " --stop")
+	case mayHaveQuorum(ctx, h):
+		return errors.New("cmand is running there, and may have quorum; stop it with ccs -h " + name + " --stop")
 	}
 	key := filepath.Join(filepath.Dir(h.conf), "authkey")
 	if filepath.Dir(theirs.KeyFile) == filepath.Dir(h.conf) {

@@ -174,6 +174,29 @@ func TestRetireNode(t *testing.T) {
 	}
 }
 
+// A node that was dead at its removal starts cmand when it boots.
+func TestOnlyAQuorateFormerNodeIsNotErased(t *testing.T) {
+	for _, quorate := range []bool{false, true} {
+		wiretest.Serve(t, votingCluster{quorate: quorate}, true)
+		if got := mayHaveQuorum(t.Context(), here("cluster.conf")); got != quorate {
+			t.Errorf("mayHaveQuorum = %v; want %v", got, quorate)
+		}
+	}
+}
+
+type votingCluster struct {
+	wire.Backend
+	quorate bool
+}
+
+func (v votingCluster) Status(context.Context) (cluster.Status, error) {
+	return cluster.Status{Quorate: v.quorate}, nil
+}
+
+func (votingCluster) Membership(context.Context) (cluster.VoteTable, error) {
+	return cluster.VoteTable{}, nil
+}
+
 func TestRetireNodeCanBeRepeated(t *testing.T) {
 	for _, step := range []string{"drain", "stop n3", "update", "erase"} {
 		s, ccs := newSetupCluster(t)

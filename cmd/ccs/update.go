@@ -13,6 +13,7 @@ import (
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/sys/wait"
@@ -47,6 +48,9 @@ func (c *command) changeLive(ctx context.Context, old *live, object string, valu
 	if trade := l.config.OutageTrade(); trade != "" && trade != old.config.OutageTrade() {
 		c.printTrade(trade)
 		lease := old.state.Device.ShortLease()
+		if object == "quorumd" { // the nodes need some seconds to judge their new witness
+			lease = cluster.ShortLease{}
+		}
 		c.printIf(lease.InForce, "The short lease is active.")
 		if lease.Problem != "" && l.config.HasSecondLink() {
 			c.println("The short lease is not active: %s.", lease.Problem)

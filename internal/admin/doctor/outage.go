@@ -42,7 +42,7 @@ func witnessStorage(_ context.Context, h *host, out *notes) error {
 // missingWitness advises a witness for three or more nodes. A pair gets that advice with its other risks.
 func missingWitness(_ context.Context, h *host, out *notes) error {
 	if c := h.Conf; len(c.Nodes) > 2 && c.QuorumDisk == nil && setup.CheckWitness(c) == nil {
-		out.advise("ccs --setwitness", "the cluster has no witness; it would expose a fence device that switches off the wrong host, and shorten the failover of a hung host")
+		out.advise("ccs --setwitness # without a shared mount, add the path of a blank LUN", "the cluster has no witness; it would expose a fence device that switches off the wrong host, and shorten the failover of a hung host")
 	}
 	return nil
 }
@@ -58,7 +58,7 @@ func shortLease(ctx context.Context, h *host, out *notes) error {
 	case lease.Problem != "":
 		out.advise(manual, "the short lease is not active, so the failover of a host that has lost its power takes up to %.0f s: %s", cord, lease.Problem)
 	case lease.PowerOnly:
-		out.advise(manual, "the short lease is active, but a node has no hardware watchdog; if that host and its fence device lose power, the failover takes %.0f s, or %.0f s if it is a virtual machine",
+		out.advise(manual, "the short lease is active, but a node has only softdog or is a virtual machine; if that host and its fence device lose power, the failover takes %.0f s with softdog, or %.0f s for a virtual machine",
 			h.Conf.ShortestWatchdogFailover().Seconds(), cord)
 	}
 	return nil

@@ -91,7 +91,7 @@ func (c *Config) shortLeaseTrade() string {
 	case len(c.FencedOnlyByWatchdog()) == len(c.Nodes):
 		return ""
 	default:
-		return fmt.Sprintf("; a host with two network cards that loses both the cluster and the witness is fenced after %.0f s", atReadAfter(timing.ShortLapse))
+		return fmt.Sprintf("; a host with two network cards is fenced sooner, after %.0f s without both the cluster and the witness", atReadAfter(timing.ShortLapse))
 	}
 	return fmt.Sprintf("; %sthe short lease replaces these failover times, unless cmand doctor says otherwise"+
 		"; a host then keeps its guests for %.0f s without both %s and the witness"+
