@@ -23,7 +23,9 @@ func (s *Sim) alone(h *host) {
 		return
 	}
 	for _, name := range h.Names() {
-		if m := h.Runs[name]; s.now-m.Since > bound && c.Service(name) != nil {
+		// cluster.conf can get a VM while cmand is down. Until cmand starts, the guest is unmanaged.
+		unknown := h.proc == nil && h.activeFile != "" && s.settings(h.activeFile).conf.Service(name) == nil
+		if m := h.Runs[name]; s.now-m.Since > bound && c.Service(name) != nil && !unknown {
 			s.fail("I3", "machine %s runs on node %d, which has been without a quorate ring for %d s", name, h.ID, (s.now-h.aloneSince)/1000)
 		}
 	}
@@ -46,7 +48,8 @@ func (s *Sim) checkStopsBegun(h *host) {
 	for _, name := range h.Names() {
 		stops := func(o *op) bool { a, ok := o.task.Action.(rgmanager.Stop); return ok && a.Service == name } // on a node that is leaving
 		r := h.Runs[name]
-		due := r.Since < lost && m.MayRunOn(name).Has(h.ID)
+		move := m.DiskMove(name) // A graceful stop would resume its paused guest. The hard stop that `alone` wants follows.
+		due := r.Since < lost && m.MayRunOn(name).Has(h.ID) && (move == nil || !move.Pauses())
 		reported := slices.ContainsFunc(p.tasks, stops) || s.askedFor(r).stop >= lost
 		if due && s.violated(i3StopBegun, subject{run: r}, !reported) {
 			s.fail("I3", "node %d is not told to stop %s, %d ms after the quorum was lost", h.ID, name, s.now-lost)

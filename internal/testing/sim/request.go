@@ -108,6 +108,9 @@ func (s *Sim) carriedOut(p *process, ev rgmanager.Event) {
 	s.understood(p, ev)
 	if w, m := s.requests.byID[rgmanager.RequestID(ev)], p.core.Manager(); w != nil && w.position == 0 && m != nil {
 		w.drainedAtOrder = m.Intent().Drained.Has(w.target)
+		if w.verb == cluster.Drain {
+			s.drainOrdered[w.target] = s.now
+		}
 	}
 	s.noteOrdered(ev)
 }

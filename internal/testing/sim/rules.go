@@ -17,11 +17,13 @@ type rules struct {
 	ran     map[string]int64          // when a service last had an owner
 	home    map[string]cluster.NodeID // where it was started last
 	drained map[cluster.NodeID]int64
-	paced   pace
-	bereft  map[string]int64 // services that run without what they depend on: since when
-	idle    map[string]int64 // services that could run and do not: since when
-	down    map[string]int64 // likewise after the last fault, and paused VMs
-	failing map[string]bool  // services whose last start failed, or has found their file system mounted
+	// drainOrdered is when the cluster has taken up the latest drain. Without quorum, that is long after the request.
+	drainOrdered map[cluster.NodeID]int64
+	paced        pace
+	bereft       map[string]int64 // services that run without what they depend on: since when
+	idle         map[string]int64 // services that could run and do not: since when
+	down         map[string]int64 // likewise after the last fault, and paused VMs
+	failing      map[string]bool  // services whose last start failed, or has found their file system mounted
 	// stopRequested marks the services whose latest stop belongs to an administrator's request.
 	stopRequested map[string]bool
 }
@@ -39,7 +41,7 @@ const (
 
 func newRules() rules {
 	return rules{stands: map[string]stand{}, ran: map[string]int64{}, home: map[string]cluster.NodeID{}, drained: map[cluster.NodeID]int64{}, bereft: map[string]int64{},
-		idle: map[string]int64{}, down: map[string]int64{}, failing: map[string]bool{}, stopRequested: map[string]bool{}}
+		idle: map[string]int64{}, down: map[string]int64{}, failing: map[string]bool{}, stopRequested: map[string]bool{}, drainOrdered: map[cluster.NodeID]int64{}}
 }
 
 // saw takes in how a service stands.
@@ -118,7 +120,7 @@ func (s *Sim) placed(p *process, name string, on cluster.NodeID, start bool) {
 		s.host(on).checkManager(name)
 	}
 	for _, member := range st.Members {
-		if member.ID == on && member.Drained && s.drained[on] < s.now-long && !inPlace {
+		if member.ID == on && member.Drained && max(s.drained[on], s.drainOrdered[on]) < s.now-long && !inPlace {
 			s.fail("rule", "%s is put on node %d, which is drained", name, on)
 		}
 	}
