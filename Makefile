@@ -97,11 +97,11 @@ test-core: ## check a change of internal/core with its tests and a short simulat
 test-slow: deps ## run the slow lab tests and the simulation, which `make test` leaves out, as root
 	@$(SUITE) -slow $(if $(JOBS),-jobs $(JOBS))
 
-test-long: ## run the long tests that a release needs, as root; resumes unless AGAIN=1; RUN=REGEXP selects, LIST=1 lists
-	@$(SUITE) -long $(if $(AGAIN),-again) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
+test-long: ## run the long tests that a release needs, as root; BUDGET=20m runs those that have waited longest; RUN=REGEXP selects
+	@$(SUITE) -long $(if $(BUDGET),-budget $(BUDGET)) $(if $(AGAIN),-again) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
-test-search: ## run soak tests, fresh seeds, fuzzing, the other mutants and five slow entries in rotation, for BUDGET=1h
-	@$(SUITE) -long -search $(if $(BUDGET),-budget $(BUDGET)) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
+test-search: ## run soak tests, fresh seeds, fuzzing, the other mutants and some slow entries in rotation, for BUDGET=1h
+	@$(SUITE) -long -search -budget $(or $(BUDGET),1h) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
 test-unit: ## run the tests that need neither root nor daemons
 	@$(SUITE) -unit $(if $(JOBS),-jobs $(JOBS)) $(PKG)
@@ -119,11 +119,11 @@ simulate: ## run SEEDS random cluster simulations, starting at seed FROM
 
 .PHONY: sweep
 sweep: ## simulate each operation with each fault at each step, and each pair of faults; takes up to a CPU hour
-	go test -count 1 -timeout 0 -v -run '^TestSweep$$' ./internal/testing/sim -sweep . -from $(FROM)
+	go test -count 1 -timeout 0 -v -run '^TestSweep$$' ./internal/testing/sim -sweep . -from $(FROM) $(PART:%=-part %)
 
 .PHONY: criterion vulncheck
-criterion: sweep ## run the sweep, and run or resume the search for failures of safety; takes up to two CPU hours
-	go test -count 1 -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -criterion $(CURDIR)/testdata/criterion/$(RELEASE).json
+criterion: ## run or resume the search for failures of safety that a release needs; takes a CPU hour
+	go test -count 1 -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -criterion $(CURDIR)/testdata/criterion/$(RELEASE).json $(LIMIT:%=-limit %)
 
 vulncheck: ## look for known vulnerabilities in the linked Go code; VULNDB=URL names another database
 	contrib/packages/vulncheck.sh $(TAGS) ./cmd/...
@@ -281,5 +281,5 @@ rpm: build ## build only the .rpm
 	rm -rf $(DIST)/rpm
 	@$(call HAND_BACK,dist)
 
-clean: ## remove the builds and the progress of test-long
+clean: ## remove the builds and the logs of test-long
 	rm -rf bin dist .test-long

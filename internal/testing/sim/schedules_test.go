@@ -25,7 +25,7 @@ const few = 1680
 var (
 	seeds  = flag.Uint64("seeds", few, "number of schedules, divided among the generators by their shares")
 	from   = flag.Uint64("from", 1, "first seed of each generator")
-	limit  = flag.Duration("limit", 0, "time limit, divided among the generators by their shares; 0: none")
+	limit  = flag.Duration("limit", 0, "time limit, divided among the generators by their shares; with -criterion, the CPU time to add; 0: none")
 	stop   = flag.Int("stop", 10, "end after this many failures")
 	safety = flag.Bool("safety", false, "fail only for safety; continue past other failures, and count them by kind")
 	show   = flag.Uint64("show", 0, "only trace the schedule of this seed; select the generator with -run TestSchedules/NAME")

@@ -17,6 +17,7 @@ import (
 
 var (
 	sweepPattern = flag.String("sweep", "", "play all cells of the sweep whose names match, instead of the sample")
+	sweepPart    = flag.String("part", "1/1", "play only this part of the cells, such as 2/8")
 	sweepCell    = flag.String("cell", "", "only trace this cell of the sweep")
 	sweepFile    = flag.String("cells", "testdata/cells", "play the cells in this file, besides the sample or -sweep")
 )
@@ -83,7 +84,12 @@ func selectCells(t *testing.T) []string {
 		names = append(names, strings.Fields(line)...)
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	names = slices.Compact(names)
+	var part, parts int
+	if _, err := fmt.Sscanf(*sweepPart, "%d/%d", &part, &parts); err != nil || part < 1 || part > parts {
+		t.Fatalf("-part %s is not like 2/8", *sweepPart)
+	}
+	return names[(part-1)*len(names)/parts : part*len(names)/parts]
 }
 
 // rate fails for each harm that no row admits, and returns the rows that admit the others.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"slices"
+	"regexp"
 	"strings"
 
 	"fangnetz/internal/testing/prereq"
@@ -39,7 +39,8 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	for _, f := range tests {
 		entries = append(entries, testEntry(f))
 	}
-	entries = append(entries, raceEntry(), criterionEntry(), simulationEntry(), vulncheckEntry())
+	entries = append(entries, raceEntry(), simulationEntry(), vulncheckEntry())
+	entries = append(entries, criterionEntries()...)
 	entries = append(entries, mutants...)
 	for _, f := range fuzzers {
 		entries = append(entries, fuzzEntry(f))
@@ -68,7 +69,9 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		manualEntry("container production", "production.md"),
 		manualEntry("container tasks", "tasks.md"),
 		inRotation(stockEntry("vm tutorial trixie", "trixie", tutorial)),
-		debian13Entry(),
+		debian13Entry("test"),
+		debian13Entry("test-slow"),
+		debian13Entry("check"),
 		inRotation(arm64Entry()),
 	), nil
 }
@@ -78,8 +81,8 @@ func inRotation(e entry) entry {
 	return e
 }
 
-// soakTests are the tests of the lab that search for faults, and guard against no known one.
-var soakTests = []goFunc{{labDir, "TestSoak"}, {labDir, "TestStalls"}, {labDir, "TestOrdinarySearch"}}
+// soakTests matches the tests of the lab that search for faults, and guard against no known one.
+var soakTests = regexp.MustCompile(`^Test(Soak|Stalls.*|OrdinarySearch)$`)
 
 func testEntry(f goFunc) entry {
 	return entry{
@@ -89,8 +92,8 @@ func testEntry(f goFunc) entry {
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
 		heavy:   strings.HasPrefix(f.name, "TestStorage") || strings.HasPrefix(f.name, "TestMirror"),
 		alone:   f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
-		random:  slices.Contains(soakTests, f),
-		rotates: f == goFunc{labDir, "TestDeaf"},
+		random:  f.dir == labDir && soakTests.MatchString(f.name),
+		rotates: f.dir == labDir && strings.HasPrefix(f.name, "TestDeafWith"),
 		skip:    "--- SKIP: " + f.name + " ",
 	}
 }
@@ -104,13 +107,24 @@ func raceEntry() entry {
 	}
 }
 
-func criterionEntry() entry {
-	return entry{
-		name:    "criterion",
-		setup:   []string{"make -s deps-build"},
-		command: "make -s criterion",
-		alone:   true, // It uses every core.
+// criterionEntries divides `make criterion`. Each part of the search continues the same ledger, so their order is free.
+func criterionEntries() (entries []entry) {
+	const sweeps, searches = 8, 4
+	part := func(name string, i, parts int, command string) entry {
+		return entry{
+			name:    fmt.Sprintf("%s %d of %d", name, i+1, parts),
+			setup:   []string{"make -s deps-build"},
+			command: command,
+			alone:   true, // It uses every core.
+		}
 	}
+	for i := range sweeps {
+		entries = append(entries, part("sweep", i, sweeps, fmt.Sprintf("make -s sweep PART=%d/%d", i+1, sweeps)))
+	}
+	for i := range searches {
+		entries = append(entries, part("criterion", i, searches, fmt.Sprintf("make -s criterion LIMIT=%dm", 60/searches)))
+	}
+	return entries
 }
 
 func vulncheckEntry() entry {
@@ -129,7 +143,7 @@ func simulationEntry() entry {
 		name:    "simulation",
 		random:  true,
 		setup:   []string{"make -s deps-build"},
-		command: "go test -v -count=1 -timeout=4h -run='^TestSchedules$' ./" + simDir + fmt.Sprintf(" -seeds=1000000000 -limit=30m -from=%d", rand.Uint32()),
+		command: "go test -v -count=1 -timeout=4h -run='^TestSchedules$' ./" + simDir + fmt.Sprintf(" -seeds=1000000000 -limit=10m -from=%d", rand.Uint32()),
 		alone:   true, // It uses every core, and its limit is a time.
 	}
 }
@@ -209,11 +223,11 @@ func arm64Entry() entry {
 	}
 }
 
-func debian13Entry() entry {
+func debian13Entry(target string) entry {
 	return entry{
-		name:    "debian13",
-		setup:   []string{labDir + "/deps.sh debian13"},
-		command: labDir + "/debian13.sh make -j1 test test-slow check PKG= RUN=",
+		name:    "debian13 " + target,
+		setup:   []string{labDir + "/deps.sh debian13", labDir + "/debian13.sh make -s -j1 deps packages"},
+		command: labDir + "/debian13.sh make -j1 " + target + " PKG= RUN=",
 		alone:   true, // `make test` fills the machine.
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +22,14 @@ type longOptions struct {
 	jobs    int
 	search  bool
 	again   bool
-	budget  time.Duration // of the searches
+	budget  time.Duration // if it is not 0, the entries that have waited longest run for this time
+}
+
+// logDir holds a log for each entry.
+const logDir = ".test-long"
+
+func logFile(entry string) string {
+	return filepath.Join(logDir, strings.NewReplacer("/", "_", " ", "_").Replace(entry)+".log")
 }
 
 // runLong runs or lists entries of the long tier, and returns the exit status.
@@ -49,6 +58,11 @@ func selectEntries(out io.Writer, o longOptions) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !o.list {
+		if err := updateResults(func(table results) { table.listOnly(entries) }); err != nil {
+			return nil, err
+		}
+	}
 	if o.search || o.pattern == "" {
 		files, err := changedSinceRelease()
 		if err != nil {
@@ -76,44 +90,44 @@ type longRun struct {
 	skips    []string
 }
 
-// runEntries runs the entries that have not passed in this release. A search or a selection runs all of them.
+// runEntries runs the entries that have not passed in this release. With a budget or a selection, a pass exempts none.
 func runEntries(out io.Writer, entries []entry, o longOptions) int {
-	if err := os.MkdirAll(stateDir, 0o755); err != nil {
-		fmt.Fprintf(out, "cannot record the progress in %s: %v\n", stateDir, err)
+	table, err := loadResults()
+	if err = errors.Join(err, os.MkdirAll(logDir, 0o755)); err != nil {
+		fmt.Fprintln(out, err)
 		return 1
 	}
 	r := &longRun{report: newReport(out), prepared: map[string]bool{}}
 	r.since, r.commit = testedTree()
-	resumes := !o.again && !o.search && o.pattern == ""
-	results := map[string]result{}
+	resumes := !o.again && o.budget == 0 && o.pattern == ""
 	var due []entry
 	for _, e := range entries {
-		results[e.name] = loadResult(e.name)
-		if last := results[e.name]; resumes && !e.repeats && last.Commit != "" && last.Since == r.since {
-			r.printf("ok  \t%s\t(with commit %s)\n", e.name, last.Commit)
+		if last := table[e.name]; resumes && !e.repeats && last.since == r.since {
+			r.printf("ok  \t%s\t(with commit %s)\n", e.name, last.commit)
 			r.earlier++
 		} else {
 			due = append(due, e)
 		}
 	}
+	if o.budget > 0 {
+		longestWaitingFirst(due, table)
+		due = withinBudget(due, table, o)
+	} else {
+		shortestFirst(due, table)
+	}
 	// All setups come first, because they replace files that running entries would use.
 	due = slices.DeleteFunc(due, func(e entry) bool { return !r.setUp(e) })
-	if o.search {
-		longestWaitingFirst(due, results)
-	} else {
-		shortestFirst(due, results)
-	}
 	started, began := 0, time.Now()
 	dispatch(due, o.jobs, func(e entry) bool {
-		if o.search && started > 0 && time.Since(began) >= o.budget {
+		if o.budget > 0 && started > 0 && time.Since(began) >= o.budget {
 			return false
 		}
 		started++
 		r.printf("run \t%s\t(%d of %d)\n", e.name, started, len(due))
 		return true
 	}, r.run)
-	if started < len(due) {
-		r.printf("\nThe budget is spent. The next run begins with the remaining %d entries.\n", len(due)-started)
+	if o.budget > 0 && started < len(entries) {
+		r.printf("\nThe next run with a budget begins with the remaining %d entries.\n", len(entries)-started)
 	}
 	return r.conclude()
 }
@@ -129,7 +143,7 @@ func (r *longRun) conclude() int {
 		verdict, status = "FAIL", 1
 	}
 	r.printf("\n%s: %d passed, %d passed earlier, %d failed, %d skipped, in %s; the logs are in %s\n",
-		verdict, r.passed, r.earlier, len(r.failed), len(r.skips), r.elapsed(), stateDir)
+		verdict, r.passed, r.earlier, len(r.failed), len(r.skips), r.elapsed(), logDir)
 	return status
 }
 
@@ -140,7 +154,7 @@ func (r *longRun) run(e entry) {
 	if e.failure != "" && strings.Contains(output, e.failure) {
 		err = errors.New(e.failure)
 	}
-	outcome := result{Began: began, Seconds: loadResult(e.name).Seconds}
+	took, passed := time.Since(began).Seconds(), false
 	r.counting.Lock()
 	defer r.counting.Unlock()
 	switch {
@@ -152,11 +166,17 @@ func (r *longRun) run(e entry) {
 		r.skips = append(r.skips, e.name)
 	default:
 		r.passed++
-		outcome.Seconds = time.Since(began).Seconds()
-		r.ok(e.name, outcome.Seconds)
-		outcome.Since, outcome.Commit = r.since, r.commit
+		passed = true
+		r.ok(e.name, took)
 	}
-	r.check(e.name, outcome.save(e.name))
+	r.check(e.name, updateResults(func(table results) {
+		last := table[e.name]
+		last.since, last.began = "", began
+		if passed {
+			last.seconds, last.commit, last.since = int(math.Ceil(took)), r.commit, r.since
+		}
+		table[e.name] = last
+	}))
 }
 
 // setUp runs an entry's setup commands, and fails the entry if one of them fails.
@@ -185,7 +205,7 @@ func (r *longRun) prepare(command string) bool {
 
 // runLogged runs a shell command and returns its log, whose first line is the command.
 func runLogged(name, command string) (string, error) {
-	log, err := os.Create(stateFile(name, ".log"))
+	log, err := os.Create(logFile(name))
 	if err != nil {
 		return "", err
 	}
@@ -201,5 +221,5 @@ func runLogged(name, command string) (string, error) {
 // describeFailure shows the end of a log.
 func describeFailure(name, output string, err error) string {
 	lines := slices.Collect(strings.Lines(output))
-	return fmt.Sprintf("%s%v; see %s\n", strings.Join(lines[max(0, len(lines)-40):], ""), err, stateFile(name, ".log"))
+	return fmt.Sprintf("%s%v; see %s\n", strings.Join(lines[max(0, len(lines)-40):], ""), err, logFile(name))
 }

@@ -29,9 +29,10 @@ func TestForm(t *testing.T) { _ = prereq.InLongTier() }`),
 	for _, e := range entries {
 		names = append(names, e.name)
 	}
-	const want = "a TestLong|a TestSubtest|a/b TestSize|a/b TestForm|race|criterion|simulation|govulncheck|mutant no-fence|fuzz a FuzzParse|container systemd|"
-	if got := strings.Join(names, "|"); err != nil || !strings.HasPrefix(got, want) {
-		t.Errorf("entries = %s, %v; want %s...", got, err, want)
+	const want = "a TestLong|a TestSubtest|a/b TestSize|a/b TestForm|race|simulation|govulncheck|sweep 1 of"
+	const later = "|mutant no-fence|fuzz a FuzzParse|container systemd|"
+	if got := strings.Join(names, "|"); err != nil || !strings.HasPrefix(got, want) || !strings.Contains(got, later) {
+		t.Errorf("entries = %s, %v; want %s...%s", got, err, want, later)
 	}
 }
 
@@ -55,7 +56,7 @@ func TestListing(t *testing.T) {
 		pattern, want string
 		status        int
 	}{
-		{"DRBD$|^debian13", "internal/testing/lab TestStorageDRBD\ndebian13\n", 0},
+		{"geDRBD$|^debian13 c", "internal/testing/lab TestStorageDRBD\ndebian13 check\n", 0},
 		{"NoSuchTest", "no entry matches", 1},
 		{"(", "missing closing )", 1},
 	} {
@@ -133,7 +134,12 @@ func TestLongTierKeepsPassesUntilTheNextRelease(t *testing.T) {
 	wantRun(t, entries, "", "PASS: 0 passed, 2 passed earlier")
 	wantRunWith(t, longOptions{jobs: 1, pattern: "b"}, entries[1:], "b", "PASS: 1 passed")
 	wantRunWith(t, longOptions{jobs: 1, again: true}, entries[1:], "b", "PASS: 1 passed")
-	write(t, stateFile("b", ".json"), "{")
+	os.Remove("repaired")
+	wantRunWith(t, longOptions{jobs: 1, pattern: "b"}, entries[1:], "b", "FAIL: 0 passed")
+	if table, err := loadResults(); err != nil || table["b"].commit == "" {
+		t.Errorf("after a failure, the result is %+v, %v; want the commit of the last pass", table["b"], err)
+	}
+	write(t, "repaired", "")
 	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
 	entries[1].repeats = true
 	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")

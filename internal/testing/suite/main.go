@@ -17,7 +17,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 )
 
 const module = "fangnetz/"
@@ -32,8 +31,12 @@ var (
 // separate matches the slowest lab tests, and slow ones whose capability has another test. Only -slow and a selection run them.
 var separate = regexp.MustCompile(`^Test(SharedStorage|SameVM|Upgrade|Arbiter|GuestCluster|Fabric|Genkey|Switchover|ServiceDisk|Ccs)$`)
 
-// The simulation only computes, for minutes. With -slow, it takes the CPU time that the lab leaves.
-const simulation = module + "internal/testing/sim"
+// The simulation only computes, for minutes. With -slow, it takes the CPU time that the lab leaves. The regular run has
+// only the schedules that have once failed.
+const (
+	simulation  = module + "internal/testing/sim"
+	regressions = "^Test(Kept|Open)$"
+)
 
 // sequential lists the packages, or folders of packages, that do one thing at a time. The race
 // detector would only slow them down.
@@ -66,7 +69,7 @@ func run(args []string, out io.Writer) int {
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
 	long := flags.Bool("long", false, "run the long tier's release run, or the entries whose names match -run")
 	search := flags.Bool("search", false, "with -long, run the searches instead")
-	budget := flags.Duration("budget", time.Hour, "with -search, start no entry after this `time`")
+	budget := flags.Duration("budget", 0, "with -long, run the entries that have waited longest, and start none after this `time`")
 	again := flags.Bool("again", false, "with -long, also run the entries that have passed")
 	list := flags.Bool("list", false, "with -long, only list the entries")
 	race := flags.Bool("race", false, "run the regular tests of the concurrent packages under the race detector")
@@ -90,7 +93,7 @@ func run(args []string, out io.Writer) int {
 	case *slow:
 		together(
 			func() { runSelected(r, labPackages, separate.String(), max(*jobs, 1)) },
-			func() { r.test(nice(10, goTest([]string{simulation})), simulation) })
+			func() { r.test(nice(10, goTest([]string{simulation}, "-skip="+regressions)), simulation) })
 	case *race:
 		concurrent := slices.DeleteFunc(packages, func(pkg string) bool { return !needsRace(pkg) })
 		runSelected(r, concurrent, *pattern, max(*jobs/2, 1), "-race")
@@ -131,7 +134,11 @@ func runAll(r *report, units []string, jobs int) {
 	together(
 		func() { r.test(nice(5, goTest(units)), units...) },
 		func() { lab = compile(r, dir, labPackages) })
-	drain(r, slices.DeleteFunc(lab, func(j job) bool { return separate.MatchString(j.test) }), jobs)
+	together(
+		func() {
+			drain(r, slices.DeleteFunc(lab, func(j job) bool { return separate.MatchString(j.test) }), jobs)
+		},
+		func() { r.test(nice(19, goTest([]string{simulation}, "-run="+regressions)), simulation) })
 }
 
 // together runs functions concurrently and waits for them.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"os"
@@ -31,6 +32,11 @@ func (e entry) isSearch(changed func(file string) bool) bool {
 // testedTree returns the previous release's commit, which identifies the release in development, and the current one.
 func testedTree() (since, commit string) {
 	previous, _ := os.ReadFile(previousCommit)
-	head, _ := exec.Command("git", "describe", "--always", "--dirty").Output() // an archive has no commit
-	return strings.TrimSpace(string(previous)), cmp.Or(strings.TrimSpace(string(head)), "unknown")
+	head, _ := exec.Command("git", "rev-parse", "--short=8", "HEAD").Output() // an archive has no commit
+	commit = cmp.Or(strings.TrimSpace(string(head)), "unknown")
+	// The long tier itself writes the table and the ledger.
+	if len(head) > 0 && exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!"+resultsFile, ":!testdata/criterion").Run() != nil {
+		commit += "-dirty"
+	}
+	return cmp.Or(fmt.Sprintf("%.8s", bytes.TrimSpace(previous)), "unknown"), commit
 }

@@ -13,7 +13,7 @@ func TestReleaseRunAndSearchesDivideTheEntries(t *testing.T) {
 	write(t, "internal/core/b/b.go", "package b")
 	write(t, plantedDir+"/one.patch", "+++ b/internal/core/b/b.go\n")
 	write(t, plantedDir+"/two.patch", "+++ b/internal/core/b/b.go\n")
-	write(t, labDir+"/soak_test.go", "package p\nfunc TestSoak() { prereq.Long(t) }\nfunc TestDeaf() { prereq.Long(t) }\nfunc FuzzX() {}")
+	write(t, labDir+"/soak_test.go", "package p\nfunc TestSoak() { prereq.Long(t) }\nfunc TestDeafWithAToken() { prereq.Long(t) }\nfunc FuzzX() {}")
 	list := func(args ...string) []string {
 		var out strings.Builder
 		run(append([]string{"-long", "-list"}, args...), &out)
@@ -28,28 +28,29 @@ func TestReleaseRunAndSearchesDivideTheEntries(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	searches := list("-search")
-	want := []string{labDir + " TestSoak", labDir + " TestDeaf", "simulation", "mutant two", "fuzz " + labDir + " FuzzX",
+	want := []string{labDir + " TestSoak", labDir + " TestDeafWithAToken", "simulation", "mutant two", "fuzz " + labDir + " FuzzX",
 		"vm trial", "vm storage bookworm", "vm tutorial trixie", "arm64"}
 	if !slices.Equal(searches, want) {
 		t.Errorf("searches = %q; want %q", searches, want)
 	}
 	want = slices.DeleteFunc(list("-run=."), func(name string) bool { return slices.Contains(searches, name) })
-	if got := list(); !slices.Equal(got, want) || !slices.Contains(got, "criterion") {
+	if got := list(); !slices.Equal(got, want) || !slices.Contains(got, "criterion 1 of 4") {
 		t.Errorf("release run = %q; want %q, with the criterion", got, want)
 	}
 }
 
-func TestSearchesResumeInRotation(t *testing.T) {
+func TestABudgetGoesToTheEntriesThatHaveWaitedLongest(t *testing.T) {
 	t.Chdir(t.TempDir())
 	entries := []entry{
-		{name: "a", command: traced("a", "true"), random: true},
-		{name: "b", command: traced("b", "false"), random: true, alone: true},
-		{name: "c", command: traced("c", "true")},
+		{name: "a", command: traced("a", "true")},
+		{name: "b", command: traced("b", "false"), alone: true},
+		{name: "c", command: traced("c", "true"), setup: []string{traced("install", "true")}},
 	}
-	brief := longOptions{jobs: 1, search: true, budget: time.Nanosecond}
-	wantRunWith(t, brief, entries, "a", "PASS: 1 passed")
+	write(t, resultsFile, "a\t1\t-\t-\t2026-01-02T00:00:00Z\nc\t1\t-\t-\t2026-01-03T00:00:00Z\n")
+	brief := longOptions{jobs: 1, budget: time.Nanosecond}
 	wantRunWith(t, brief, entries, "b", "FAIL: 0 passed")
-	wantRunWith(t, brief, entries, "c", "PASS: 1 passed")
 	wantRunWith(t, brief, entries, "a", "PASS: 1 passed")
-	wantRunWith(t, longOptions{jobs: 1, search: true, budget: time.Hour}, entries, "b c a", "FAIL: 2 passed")
+	wantRunWith(t, brief, entries, "install c", "PASS: 1 passed")
+	write(t, resultsFile, "a\t1\t-\t-\t2026-01-02T00:00:00Z\n")
+	wantRunWith(t, longOptions{jobs: 1, budget: time.Hour}, entries, "install b c a", "FAIL: 2 passed")
 }

@@ -49,11 +49,10 @@ func TestShortestRunFirst(t *testing.T) {
 	for _, name := range strings.Fields("alone slow fast new") {
 		entries = append(entries, entry{name: name, command: traced(name, "true"), alone: name == "alone"})
 	}
-	write(t, stateFile("slow", ".json"), `{"seconds": 900}`)
-	write(t, stateFile("fast", ".json"), `{"seconds": 2}`)
+	write(t, resultsFile, "slow\t900\t-\t-\t-\nfast\t2\t-\t-\t-\n")
 	wantRun(t, entries, "new fast slow alone", "PASS: 4 passed")
-	if got := loadResult("slow").Seconds; got <= 0 || got == 900 {
-		t.Errorf("recorded %v s; want the new duration", got)
+	if table, err := loadResults(); err != nil || table["slow"].seconds <= 0 || table["slow"].seconds == 900 {
+		t.Errorf("recorded %+v, %v; want the new duration", table["slow"], err)
 	}
 }
 
