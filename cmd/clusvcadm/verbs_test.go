@@ -83,7 +83,7 @@ func (p mirroredPair) Status(ctx context.Context) (cluster.Status, error) {
 }
 
 func TestMaintenanceNamesTheCostForMirrors(t *testing.T) {
-	witness := &cluster.QuorumDevice{Disk: &cluster.DiskStatus{Witness: true}}
+	witness := &cluster.QuorumDevice{Votes: 1, Disk: &cluster.DiskStatus{Witness: true}}
 	for _, device := range []*cluster.QuorumDevice{nil, witness} {
 		serve(t, mirroredPair{verbRecorder{verbs: make(chan cluster.Verb, 2)}, device})
 		on, off := clusvcadm("--maintenance", "on"), clusvcadm("--maintenance", "off")

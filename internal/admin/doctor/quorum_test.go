@@ -75,7 +75,7 @@ func TestShortLease(t *testing.T) {
 	for want, lease := range map[string]cluster.ShortLease{
 		"":                                 {InForce: true},
 		"is not active, so the failover":   {Problem: "no direct cable"},
-		"active, but a node has no hardwa": {InForce: true, PowerOnly: true},
+		"active, but a node has only soft": {InForce: true, PowerOnly: true},
 	} {
 		h := Host{Conf: &conf.Config{QuorumDisk: &conf.QuorumDisk{Witness: true}}, Node: &conf.Node{Name: "a"}}
 		h.Status = func(context.Context) (cluster.Status, error) {

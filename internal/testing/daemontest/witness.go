@@ -158,7 +158,9 @@ func (q qdiskd) status(context.Context) *cluster.QuorumDevice {
 	d := &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: "witness", Votes: 1, Running: true}
 	q.with(q.id, func(own, _ *witnessBlock) { d.Voting = q.holder == q.id || q.holder == 0 && own.reaches })
 	d.Disk = &cluster.DiskStatus{Visible: cluster.NodeIDs{1, 2}}
-	d.Disk.ShortLease.Peer.Lapsed = q.peerSilentFor(q.id, timing.ShortLapse)
+	if q.peerSilentFor(q.id, timing.ShortLapse) {
+		d.Disk.ShortLease.Lost = []cluster.LostLease{{Node: otherOf(q.id), Lapsed: true}}
+	}
 	q.with(q.id, func(own, _ *witnessBlock) { d.Disk.ShortLease.Lapsed = own.lease.lapsed() })
 	return d
 }

@@ -121,7 +121,9 @@ func awaitNodes(t *testing.T, at []*Host, nodes, votes string) {
 				if n.Online == 0 {
 					short = "(" + short + ")"
 				}
-				got = append(got, short)
+				if isWitness := strings.HasPrefix(n.Name, "/"); !isWitness {
+					got = append(got, short)
+				}
 			}
 			if g := strings.Join(got, " "); g != nodes {
 				return "clustat sees " + g

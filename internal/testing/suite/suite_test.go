@@ -56,8 +56,8 @@ func TestSummary(t *testing.T) {
 	for _, want := range []string{
 		"Slowest tests:\n   42.0s  fangnetz/internal/",
 		"Skipped (the previous release is missing: shallow):\n  fangnetz/internal/api/wire TestPrevious\n",
-		"make test-long runs 2 more tests",
-		"PASS: 16 tests ran, 2 skipped",
+		"make test-long runs 3 more tests",
+		"PASS: 17 tests ran, 3 skipped",
 	} {
 		if status != 0 || !strings.Contains(out, want) {
 			t.Errorf("exit status %d; want 0 and %q in:\n%s", status, want, out)
@@ -128,8 +128,8 @@ func TestSlowTestsRunSeparately(t *testing.T) {
 	const slowTest = "start fangnetz/internal/testing/lab TestGenkey"
 	const simulated = "units " + simulation
 	t.Run("regular", func(t *testing.T) {
-		if _, _, calls := stubbed(t, ""); strings.Contains(calls, slowTest) || strings.Contains(calls, simulated) {
-			t.Errorf("want no slow test in:\n%s", calls)
+		if _, _, calls := stubbed(t, ""); strings.Contains(calls, slowTest) || strings.Contains(calls, simulated) || !strings.Contains(calls, "regressions "+simulation) {
+			t.Errorf("want the regression schedules, and no slow test in:\n%s", calls)
 		}
 	})
 	status, _, calls := stubbed(t, "packages", "-slow")
