@@ -50,6 +50,15 @@ func TestNodesWithoutBMCsComeAndGo(t *testing.T) {
 	}
 }
 
+func TestRetiringCannotDropTheWitnessOfAPairWithoutBMCs(t *testing.T) {
+	r := newRack(t, nil)
+	r.addShare()
+	r.want(0, "--setup a n1 n2 n3 --no-bmc", "It has no vote")
+	r.steps = nil
+	r.want(1, "--retirenode n3 --witness none", "nothing was changed", "only if the pair has a witness")
+	r.wantSteps()
+}
+
 func TestPairWithoutBMCsKeepsItsWitness(t *testing.T) {
 	r := newRack(t, nil)
 	path := r.addShare()

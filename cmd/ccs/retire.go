@@ -168,7 +168,8 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 // the configuration without the retired node.
 func (c *command) checkRemainingPair(ctx context.Context, l *live, next []byte) error {
 	pair, err := backup.Load(next)
-	if err != nil || !leavesPair(l.config) || len(pair.FencedOnlyByWatchdog()) == 0 {
+	lacksWitness := leavesPair(l.config) || len(l.config.Nodes) == 3 && c.q.asked["witness"] == noWitness
+	if err != nil || !lacksWitness || len(pair.FencedOnlyByWatchdog()) == 0 {
 		return nil // precheck reports an error
 	}
 	p := c.beginPreflight(ctx, namesOf(pair))
