@@ -30,6 +30,7 @@ func TestMethods(t *testing.T) {
 	prereq.Long(t)
 	r := &methodRig{rig: newRig(t, 3, "../../../testdata/bin/fence_fake")}
 	r.host3 = r.Host("host3")
+	removeInBandIPMI(t, r.Hosts...) // or the cluster would find the wrong plug before it is used
 	// The wrong plug is that of host1's second supply: host1 runs without it.
 	if err := r.host1.AddSupply(t.Context()); err != nil {
 		t.Fatal(err)
