@@ -54,10 +54,12 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	if err != nil {
 		return wire.FenceAnswer{}, err
 	}
-	var incarnation uint64 // identifies the victim's cmand process before the agent runs
+	var report rgmanager.ManualFence
 	if !f.query(ctx, func() {
 		if m := f.core.Manager(); m != nil {
-			incarnation = m.Incarnation(node.ID)
+			report.Incarnation = m.Incarnation(node.ID)
+			// DRBD asks because it has lost the node, so that node may be leaving already.
+			report.WasMember = f.core.View().Members.Has(node.ID) && q.Requester != wire.FencePeerHandler
 		}
 	}) {
 		return wire.FenceAnswer{}, errStopping
@@ -69,7 +71,6 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	}
 	f.log.Warn("fence_node", "action", q.Action, "node", node.Name, "by", by)
 	var a wire.FenceAnswer
-	method := 0
 	switch q.Action {
 	case wire.FenceOn:
 		if a = r.unfence(ctx); a.Result == wire.FenceSuccess && !q.Unreported {
@@ -78,20 +79,20 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	case wire.FenceStatus:
 		a = r.status(ctx, q.Method)
 	default:
-		a, method = r.fence(ctx)
+		a, report.Method = r.fence(ctx)
 	}
 	if ctx.Err() != nil {
 		return wire.FenceAnswer{}, context.Cause(ctx)
 	}
 	f.log.Info(fmt.Sprintf("%s %s %s", q.Action, node.Name, a.Result))
 	if q.Action == wire.FenceOff && a.Result == wire.FenceSuccess && !q.Unreported {
-		err := f.reportFenced(ctx, node, by, method, incarnation)
+		err := f.reportFenced(ctx, node, by, report)
 		if a.Reported = err == nil; !a.Reported {
 			f.log.Info("the cluster did not accept the result of this manual fencing", "node", node.Name, "why", err)
 			a.Problem = err.Error()
 		}
 		_, doubted := errors.AsType[doubt](err)
-		switch there, back := f.survives(ctx, c, node.ID, incarnation); {
+		switch there, back := f.survives(ctx, c, node.ID, report.Incarnation); {
 		case there:
 			a.Result, a.Problem = wire.FenceFailed, fmt.Sprintf("the agent reported success, but %s is still a member after %s", node.Name, c.RingTimeout())
 		case doubted && !back:
@@ -127,11 +128,12 @@ const fenceReportTimeout = 2 * time.Minute
 // reportFenced reports to the cluster that an agent has succeeded. The cluster accepts the report once the
 // node is offline, and does not fence the node again. `incarnation` identifies the run of the node's cmand
 // before the agent ran.
-func (f *fenceCommands) reportFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
+func (f *fenceCommands) reportFenced(ctx context.Context, node conf.Node, by string, report rgmanager.ManualFence) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, fenceReportTimeout, errLate)
 	defer cancel()
 	r, err := f.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Fenced{Victim: node.ID, At: now(), FenceNode: &rgmanager.ManualFence{ID: id, From: f.self, By: f.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
+		report.ID, report.From, report.By = id, f.self, f.userAtNode(by)+byFenceNode
+		return rgmanager.Fenced{Victim: node.ID, At: now(), FenceNode: &report}
 	})
 	switch {
 	case err == nil && r.Result == cluster.Failure && r.Problem != "":

@@ -11,6 +11,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/wiring"
@@ -142,7 +143,7 @@ func (a *auditor) fenceAsTest(ctx context.Context, c *conf.Config, victim conf.N
 		return "", cmp.Or[error](aborted, agentFailure(c.Secrets.Redact(cluster.FenceCause(err.Error()))))
 	}
 	// If the cluster refuses the report, it fences the node once more.
-	_ = a.devices.reportFenced(ctx, victim, by, method, before[victim.ID])
+	_ = a.devices.reportFenced(ctx, victim, by, rgmanager.ManualFence{Method: method, Incarnation: before[victim.ID], WasMember: true})
 	if survived, _ := a.devices.survives(ctx, c, victim.ID, before[victim.ID]); survived {
 		problem = "the device reported success, but the node kept running, so it may have switched another machine"
 	}

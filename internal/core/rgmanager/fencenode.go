@@ -44,6 +44,7 @@ func (m *Manager) fenceNode(id cluster.NodeID, h ManualFence) {
 	m.leavePowerAlone(id)
 	n.ManualFence = hand
 	if n.victim() {
+		n.Victim.SeenOff = n.Victim.SeenOff || h.WasMember && !n.Online && m.protocol >= featureAnyWitness
 		m.applyManualFence(id)
 		return
 	}

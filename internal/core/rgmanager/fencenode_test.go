@@ -18,3 +18,17 @@ func TestLateFenceNodeDoesNotFenceTheNextIncarnation(t *testing.T) {
 		t.Errorf("fence_node gets %+v and node3 is %s; want a failure, and node3 still to be fenced", replies, state)
 	}
 }
+
+// A BMC's agent takes longer than the token timeout, so the loss precedes the report.
+func TestFenceNodeEndsTheWaitForAnUnprovenDeviceOnlyOfAMember(t *testing.T) {
+	for _, wasMember := range []bool{false, true} {
+		r := newRebooting(t)
+		r.happen("rejoins")
+		r.step(Audited{Node: 1})
+		report := Fenced{Victim: 3, FenceNode: &ManualFence{From: 2, Incarnation: r.Incarnation(3), WasMember: wasMember}}
+		r.view(1, 2)
+		if r.Step(report); r.node(3).down() != wasMember {
+			t.Errorf("for a member: %v, node3 is in state %v, and waits for %+v", wasMember, r.node(3).State, r.FenceWait(3))
+		}
+	}
+}

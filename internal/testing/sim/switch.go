@@ -148,6 +148,7 @@ func (s *Sim) fenceNode(at, victim *host) {
 		if m := p.core.Manager(); m != nil {
 			incarnation = m.Incarnation(victim.ID)
 		}
+		wasMember := p.core.View().Members.Has(victim.ID)
 		if _, err := (powerSwitch{at}).Fence(context.Background(), p.core.Conf(), a); err == nil && at.proc == p {
 			if victim.visiblyWrites(at) { // fence_node rejects that success
 				continue
@@ -156,7 +157,7 @@ func (s *Sim) fenceNode(at, victim *host) {
 			s.nodeFaultAt[victim.ID] = s.now // I20 allows what an administrator asks for, even if the agent has lied
 			victim.cutBy = nil               // the administrator's node may be in a partition without quorum
 			s.ask(at, &request{verb: "fence_node"}, func(id string) rgmanager.Event {
-				return rgmanager.Fenced{Victim: victim.ID, At: s.time().UnixMilli(), FenceNode: &rgmanager.ManualFence{ID: id, From: at.ID, By: "root", Method: method, Incarnation: incarnation}}
+				return rgmanager.Fenced{Victim: victim.ID, At: s.time().UnixMilli(), FenceNode: &rgmanager.ManualFence{ID: id, From: at.ID, By: "root", Method: method, Incarnation: incarnation, WasMember: wasMember}}
 			})
 			return
 		}
