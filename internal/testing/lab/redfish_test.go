@@ -101,7 +101,7 @@ func TestRedfish(t *testing.T) {
 	bmcs, host1, host2 := serveRedfish(t, p.Lab), p.host1, p.host2
 	p.prepareSetup(t)
 	removeInBandIPMI(t, p.Hosts...)
-	line := "ccs --setup pair --redfish" + withBMCs(p.Hosts...)
+	line := "ccs --setup pair --redfish --witness none" + withBMCs(p.Hosts...)
 	p.step(t, "set-up", func(t *testing.T) {
 		wantFailure(t, host1, line+" -i", "nothing was changed", "its certificate cannot be verified", "add --ssl-insecure")
 		wantFailure(t, host1, "echo wrong | "+line+" --ssl-insecure --password-file -", "rejects the user or the password")

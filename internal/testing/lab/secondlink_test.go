@@ -207,7 +207,7 @@ func TestSetupWithSecondLink(t *testing.T) {
 	join := "ccs --joinnode" + withBMCs(host3)
 	wantOutput(t, s.host2, join, "nothing was changed", "no packet from "+s.host1.ClusterName())
 	wantOutput(t, s.host2, join+" -i", host3.ClusterName()+" has joined")
-	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate")
+	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate Qdevice")
 	wantOutput(t, host3, "cat "+confFile, `<altname name="`+host3.Address(Public)+`"/>`)
 }
 
@@ -242,5 +242,5 @@ func TestSetupWithCable(t *testing.T) {
 	wantOutput(t, s.host2, join, "nothing was changed", remove)
 	shell(t, s.host2, remove)
 	wantOutput(t, s.host2, join, host3.ClusterName()+" has joined")
-	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate")
+	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate Qdevice")
 }

@@ -33,7 +33,7 @@ func TestSetup(t *testing.T) {
 	}
 
 	wantOutput(t, host2, "ccs --joinnode"+withBMCs(host3), host3.ClusterName()+" has joined")
-	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate")
+	awaitNodes(t, s.Hosts, "host1 host2 host3", "votes 3 of 3, quorum 2, Quorate Qdevice")
 	awaitScript(t, host3, "clustat | grep 'Online, Quorum Disk'")
 	shell(t, host3, "grep -x softdog /etc/modules-load.d/softdog.conf")
 	if s.keys(t, s.Hosts...) != key {
