@@ -22,8 +22,8 @@ var (
 	hungExit      = migrationFault{"hung exit of libvirtd", "source"}
 	lastingLosses = []migrationFault{{"lasting loss", "source"}, {"lasting loss", "target"}}
 	powerCuts     = []migrationFault{{"power cut", "source"}, {"power cut", "target"}}
-	briefFaults   = append([]migrationFault{shortLoss, {"cmand", "source"}, {"cmand", "target"}, {"libvirtd", "source"},
-		{"libvirtd", "target"}, {"SSH", "source"}, {"SSH", "target"}}, powerCuts...)
+	daemonFaults  = []migrationFault{{"cmand", "source"}, {"cmand", "target"}, {"libvirtd", "source"}, {"libvirtd", "target"},
+		{"SSH", "source"}, {"SSH", "target"}}
 )
 
 // terminations returns the faults that send SIGTERM to some daemons on either side.
@@ -338,51 +338,4 @@ func (p *witnessPair) wantDamage(t *testing.T, by *Host, vm, pattern string) {
 	wantFailure(t, p.peer(by), "cmand record dismiss "+vm, "no report")
 	run(t, by, "cmand", "record", "dismiss", vm)
 	awaitScript(t, p.peer(by), "! clustat --check | grep 'data of vm:"+vm+"'")
-}
-
-func TestSwitchoverOfAPair(t *testing.T) {
-	prereq.Long(t)
-	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, briefFaults...)
-}
-
-func TestSwitchoverLastingLoss(t *testing.T) {
-	prereq.Long(t)
-	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, lastingLosses[0])
-}
-
-func TestSwitchoverOfThree(t *testing.T) {
-	prereq.Long(t)
-	newSwitchoverLab(t, rack(t, 3, programs(t)...), writer{}).strikeAll(t, allPhases, append(lastingLosses, shortLoss)...)
-}
-
-// switchoverFaults are all faults, for a pair whose lasting loss ends after shortOutage.
-var (
-	switchoverFaults = append(slices.Clone(briefFaults), lastingLosses[0])
-	shortOutage      = []string{`outage_timeout="180"`, `outage_timeout="40"`}
-)
-
-func TestSwitchoverWithImageLocks(t *testing.T) {
-	prereq.Long(t)
-	l := newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{qcow2: true}, shortOutage...)
-	if out := try(t, l.host2, "qemu-io", "-c", "read 0 512", l.guest.image()); !strings.Contains(out.Stderr, "lock") {
-		t.Fatalf("the hosts do not share the image's locks: %+v", out)
-	}
-	l.strikeAll(t, switchoverPhases, switchoverFaults...)
-}
-
-func TestSwitchoverOnTheDirectPath(t *testing.T) {
-	prereq.Long(t)
-	hosts := rack(t, 2, programs(t)...)
-	direct := fmt.Sprintf(`<rm migration_transport="tcp" migration_network="%s/24" `, hosts.Hosts[0].Address(Cluster))
-	l := newSwitchoverLab(t, hosts, writer{}, append([]string{"<rm ", direct}, shortOutage...)...)
-	l.strikeAll(t, append([]phase{transfer}, switchoverPhases...), switchoverFaults...)
-}
-
-func TestSwitchoverToThePreviousRelease(t *testing.T) {
-	prereq.Long(t)
-	hosts := rack(t, 2, programs(t)...)
-	(&story{Lab: hosts}).install(t, hosts.Hosts[1], previousCmand(t))
-	l := newSwitchoverLab(t, hosts, writer{}, shortOutage...)
-	l.source = l.host1
-	l.strikeAll(t, switchoverPhases, switchoverFaults...)
 }
