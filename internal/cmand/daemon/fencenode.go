@@ -58,8 +58,7 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	if !f.query(ctx, func() {
 		if m := f.core.Manager(); m != nil {
 			report.Incarnation = m.Incarnation(node.ID)
-			// DRBD asks because it has lost the node, so that node may be leaving already.
-			report.WasMember = f.core.View().Members.Has(node.ID) && q.Requester != wire.FencePeerHandler
+			report.WasMember = f.core.View().Members.Has(node.ID)
 		}
 	}) {
 		return wire.FenceAnswer{}, errStopping
@@ -79,6 +78,8 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	case wire.FenceStatus:
 		a = r.status(ctx, q.Method)
 	default:
+		// DRBD asks because it has lost the node, and blocks the guest's writes meanwhile.
+		report.WasMember = report.WasMember && q.Requester != wire.FencePeerHandler && f.answers(ctx, node.ID)
 		a, report.Method = r.fence(ctx)
 	}
 	if ctx.Err() != nil {
@@ -100,6 +101,16 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 		}
 	}
 	return a, nil
+}
+
+// pingTime is how long fence_node waits for a sign of life from its victim.
+const pingTime = time.Second
+
+// answers reports whether a member is alive now. A lost node stays in the membership until the token timeout.
+func (f *fenceCommands) answers(ctx context.Context, id cluster.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, pingTime)
+	defer cancel()
+	return f.askMember(ctx, id, pingTime, func(q *question) unreplicated { return unreplicated{Ping: q} }).Problem == ""
 }
 
 // survives waits until a node that was reported as fenced goes offline, for at most the time that corosync

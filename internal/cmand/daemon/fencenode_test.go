@@ -221,6 +221,30 @@ func TestTheClusterIsToldOfAFencing(t *testing.T) {
 	})
 }
 
+// Only a node that was alive until the agent ran shows by its loss that an unproven device has switched it.
+func TestFenceNodeIsBelievedOnlyForANodeThatAnswered(t *testing.T) {
+	for _, lostBefore := range []bool{false, true} {
+		withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
+			pdu := strings.NewReplacer(`config_version="1"`, `config_version="3"`, `"bmc1" agent="fence_x"`, `"bmc1" agent="fence_apc"`).Replace(fenced)
+			if answer, err := c.Node(1).Update(t.Context(), "", "f", []byte(pdu)); err != nil || answer.Problem != "" {
+				t.Fatalf("%+v, %v", answer, err)
+			}
+			c.Pass(time.Second)
+			a.setResults(map[string]string{"bmc1": "ok"})
+			c.World.Break(1, true)
+			c.Net.Hang(1, lostBefore)
+			time.AfterFunc(100*time.Millisecond, func() { c.PowerOff(1) })
+			if _, err := c.Node(2).Fence(t.Context(), wire.FenceRequest{Node: "node1", Action: wire.FenceOff}); err != nil {
+				t.Fatal(err)
+			}
+			c.Pass(10 * time.Second)
+			if ids, _ := c.World.Running("a"); (len(ids) == 0) != lostBefore {
+				t.Errorf("lost before the agent ran: %v, the VM runs on %v", lostBefore, ids)
+			}
+		})
+	}
+}
+
 func TestFenceNodeThatHangsIsLeftAlone(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
 		a.setResults(map[string]string{"bmc1": "hang"})

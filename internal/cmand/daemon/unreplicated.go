@@ -37,6 +37,7 @@ type unreplicated struct {
 	Replacement  *replacementQuestion `json:",omitempty"`          // asks whether the devices of a service have been replaced
 	HostUses     *usesQuestion        `json:",omitempty"`          // asks how the host itself uses the disks of a VM
 	Mirror       *mirrorQuestion      `json:",omitempty"`          // asks to change a DRBD replica
+	Ping         *question            `json:",omitempty"`          // asks for an empty answer
 	Answer       *answer              `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep      *keyStep             `json:",omitempty"`
 	KeyDone      *keyDone             `json:",omitempty"`
@@ -164,6 +165,9 @@ func (d *Daemon) receiveUnreplicated(ctx context.Context, a local.Unreplicated) 
 	}
 	if q := what.Mirror; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerMirror(ctx, *q) })
+	}
+	if q := what.Ping; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.broadcastUnreplicated(ctx, unreplicated{Answer: &answer{ID: q.ID}}) })
 	}
 	if q := what.Abort; q != nil && q.On == d.self {
 		d.wg.Go(func() {

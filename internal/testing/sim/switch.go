@@ -148,7 +148,7 @@ func (s *Sim) fenceNode(at, victim *host) {
 		if m := p.core.Manager(); m != nil {
 			incarnation = m.Incarnation(victim.ID)
 		}
-		wasMember := p.core.View().Members.Has(victim.ID)
+		wasMember := p.core.View().Members.Has(victim.ID) && victim.proc != nil && at.reaches(victim) && at.ring != nil && !at.ring.torn
 		if _, err := (powerSwitch{at}).Fence(context.Background(), p.core.Conf(), a); err == nil && at.proc == p {
 			if victim.visiblyWrites(at) { // fence_node rejects that success
 				continue
