@@ -40,12 +40,16 @@ type ReachabilityChecked struct {
 	Pulse             cluster.Pulse
 }
 
-// beginFence runs a fence method. It checks for packets from the victim while the agent runs, because a dead
-// node may boot again before a slow agent returns. Fabric fencing is not verified this way, because its
-// victim keeps running.
 func (c *Core) beginFence(a rgmanager.Fence) {
 	a.SelfFence, a.Outage = c.remainingWait(a.Victim, a.SelfFence), c.remainingWait(a.Victim, a.Outage)
 	c.endInquiry(a.Victim)
+	c.runFence(a)
+}
+
+// runFence runs a fence method. It checks for packets from the victim while the agent runs, because a dead
+// node may boot again before a slow agent returns. Fabric fencing is not verified this way, because its
+// victim keeps running.
+func (c *Core) runFence(a rgmanager.Fence) {
 	t := c.task(a, "")
 	t.unverified = !a.Fabric
 	c.fencing[a.Op] = t
@@ -89,6 +93,11 @@ func (c *Core) listened(a CheckReachable, l ReachabilityChecked) {
 	if mayRunOutside := l.Err != nil || l.Reachable && !l.Member; mayRunOutside || l.Pulse.Continues(t.pulse) {
 		if !l.Pulse.Overdue(c.now, a.deadline) {
 			c.start(c.task(a, ""))
+			return
+		}
+		if result.Witnessed && endsPulse(t.Conf, a.Fence) { // The witness would interrupt the agent in each round.
+			a.Witness = false
+			c.runFence(a.Fence)
 			return
 		}
 		result.Error = "the agent reported success, but the node still answers on the cluster network"

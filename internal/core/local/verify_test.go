@@ -48,3 +48,32 @@ func TestFenceVerification(t *testing.T) {
 		}
 	}
 }
+
+// A node that hears only some members has killed its guests, but still sends.
+func TestPowerAgentRunsIfPacketsDisproveTheWitness(t *testing.T) {
+	now := time.Now()
+	c := NewCore(Self{Node: 1}, `<cluster name="c" config_version="1"><quorumd device="/w" witness="1"/><clusternodes><clusternode name="n" nodeid="1"/>
+		<clusternode name="v" nodeid="2"><fence><method name="power"><device name="pdu"/></method></fence></clusternode></clusternodes>
+		<fencedevices><fencedevice name="pdu" agent="fence_apc"/></fencedevices></cluster>`, nil, now)
+	c.execute(rgmanager.Fence{Op: rgmanager.Op{N: 1}, On: 1, Victim: 2, Witness: true})
+	off, sent := false, []string{}
+	for effects := c.end(); len(effects) > 0; effects = effects[1:] {
+		switch e := effects[0].(type) {
+		case *Task:
+			var result rgmanager.Event = ReachabilityChecked{Reachable: !off}
+			if a, runs := e.Action.(rgmanager.Fence); runs && a.Witness {
+				result = a.Witnessed()
+			} else if runs {
+				off, result = true, rgmanager.Fenced{Op: a.Op, Victim: 2}
+			}
+			now = now.Add(time.Second)
+			c.lag.applied = now
+			effects = append(effects, c.Ended(now, e, result)...)
+		case Send:
+			sent = append(sent, string(e.Data))
+		}
+	}
+	if !off || len(sent) != 1 || strings.Contains(sent[0], "the agent") {
+		t.Errorf("the node is off: %v; sent %q; want a power-off, and its success", off, sent)
+	}
+}
