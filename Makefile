@@ -225,6 +225,7 @@ install: build ## install on this host or under DESTDIR
 	for u in lvmlockd lvmlocks; do install -D -m 644 -t $(SYSTEMD)/$$u.service.d contrib/systemd/lvmlockd.service.d/*; done
 	for u in cmand ssh sshd; do install -d $(SYSTEMD)/$$u.service.wants && ln -sf ../ricci.service $(SYSTEMD)/$$u.service.wants; done
 	ln -sf cmand.service $(SYSTEMD)/cman.service
+	ln -sf cmand-rgmanager.service $(SYSTEMD)/rgmanager.service
 	install -D -m 644 contrib/systemd/cmand.sysusers $(DESTDIR)/usr/lib/sysusers.d/cmand.conf
 	install -D -m 644 contrib/systemd/cmand.tmpfiles $(DESTDIR)/usr/lib/tmpfiles.d/cmand.conf
 	install -D -m 644 -t $(DESTDIR)/usr/lib/firewalld/services contrib/firewalld/*

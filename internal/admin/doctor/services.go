@@ -33,7 +33,7 @@ func services(_ context.Context, h *host, out *notes) error {
 		// Stopping the unit could shut down Pacemaker's guests.
 		out.warn("systemctl disable "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
 	}
-	if h.exists("/run/systemd/system") && !slices.ContainsFunc([]string{"cmand", "cman", "rgmanager"}, h.starts) {
+	if h.exists("/run/systemd/system") && !slices.ContainsFunc([]string{"cmand", "cman", "cmand-rgmanager", "rgmanager"}, h.starts) {
 		out.advise("systemctl enable cmand", "cmand does not start at boot, so the node will not rejoin after a power failure or fencing")
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 )
 
 // managerUnit only sends requests to cmand, which also starts and stops it to show the real state.
-const managerUnit = "rgmanager.service"
+const managerUnit = "cmand-rgmanager.service"
 
 // manager keeps the state of `service rgmanager` and of `chkconfig rgmanager`.
 type manager struct {

@@ -123,6 +123,7 @@ func TestDebianPackage(t *testing.T) {
 END`, `^403\n303\n$`, ``, ``},
 		{"cman enables cmand", `systemctl enable cman; systemctl is-enabled cmand; systemctl disable rgmanager; systemctl is-enabled cmand && systemctl disable cman; systemctl is-enabled cmand; [ $? = 1 ]`,
 			`\nenabled\n(.|\n)*\ndisabled\n$`, ``, ``},
+		{"the aliases of release 0.12 are no units", `cd /usr/lib/systemd/system && readlink cman.service rgmanager.service`, `^cmand.service\ncmand-rgmanager.service\n$`, ``, ``},
 		{"the logs are rotated", `echo old >/var/log/cluster/corosync.log; logrotate -f /etc/logrotate.d/cmand; cat /var/log/cluster/corosync.log.1`, `^old\n$`, ``, ``},
 		{"needrestart spares cmand", `perl -e 'do "/etc/needrestart/conf.d/fangnetz.conf"; for $re (keys %{$nrconf{override_rc}}) {
 			print "$_ $nrconf{override_rc}{$re}\n" for grep /$re/, qw(cmand.service luci.service) }'`, `^cmand.service 0\n$`, ``, ``},
