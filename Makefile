@@ -118,7 +118,7 @@ simulate: ## run SEEDS random cluster simulations, starting at seed FROM
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -safety -seeds $(SEEDS) -from $(FROM)
 
 .PHONY: sweep
-sweep: ## simulate each operation with each fault at each step, and each pair of faults; takes up to a CPU hour
+sweep: ## simulate each operation with each fault at each step, and each pair of faults; takes about three CPU hours
 	go test -count 1 -timeout 0 -v -run '^TestSweep$$' ./internal/testing/sim -sweep . -from $(FROM) $(PART:%=-part %)
 
 .PHONY: criterion vulncheck

@@ -89,7 +89,11 @@ func selectCells(t *testing.T) []string {
 	if _, err := fmt.Sscanf(*sweepPart, "%d/%d", &part, &parts); err != nil || part < 1 || part > parts {
 		t.Fatalf("-part %s is not like 2/8", *sweepPart)
 	}
-	return names[(part-1)*len(names)/parts : part*len(names)/parts]
+	var selected []string
+	for i := part - 1; i < len(names); i += parts { // neighbours take equally long
+		selected = append(selected, names[i])
+	}
+	return selected
 }
 
 // rate fails for each harm that no row admits, and returns the rows that admit the others.

@@ -109,7 +109,7 @@ func raceEntry() entry {
 
 // criterionEntries divides `make criterion`. Each part of the search continues the same ledger, so their order is free.
 func criterionEntries() (entries []entry) {
-	const sweeps, searches = 8, 4
+	const sweeps, searches = 12, 4
 	part := func(name string, i, parts int, command string) entry {
 		return entry{
 			name:    fmt.Sprintf("%s %d of %d", name, i+1, parts),
