@@ -78,7 +78,8 @@ func TestDeletedCDImage(t *testing.T) {
 	late, second := p.addWriter(t, "late", drive(isos, "late", "")), p.addWriter(t, "second", drive(p.share, "second", ""))
 	p.form(t)
 	p.place(t, p.host1, p.guests...)
-	shell(t, p.host2, "umount "+sharePath(isos.name)+"; cd "+sharePath(p.share.name)+"; rm web.iso strict.iso")
+	awaitScript(t, p.host2, "umount "+sharePath(isos.name)) // a readiness check may have the image open
+	shell(t, p.host2, "cd "+sharePath(p.share.name)+"; rm web.iso strict.iso")
 	if out := try(t, p.host1, "cmand", "doctor").Stdout; !strings.Contains(out, "virsh change-media web hdc --eject") {
 		t.Errorf("the doctor names no remedy:\n%s", out)
 	}
