@@ -79,8 +79,7 @@ type editOutcome struct {
 // TestNoEditIsLost interleaves the edits of three nodes, copies and luci's draft, and stops and starts cmand. After each step:
 //
 //   - A reported activation has all its edits, and a failed command has changed nothing.
-//   - Nothing else has changed, unless a text without a known base has printed that. That is never a running service or a
-//     fence device.
+//   - Nothing else has changed, unless a text without a known base has printed that. That is never a running service.
 //   - A pending edit is active, is still in the file, or is reported by the next edit on its host.
 func TestNoEditIsLost(t *testing.T) {
 	prereq.Long(t)
@@ -150,7 +149,7 @@ func (e *editors) check(step func() editOutcome) {
 		if _, meant := o.activated[subject]; meant || before[subject] == after[subject] {
 			continue
 		}
-		vital := after[subject] == "" && (strings.HasPrefix(subject, "service:run") || strings.HasPrefix(subject, "fencedevice "))
+		vital := after[subject] == "" && strings.HasPrefix(subject, "service:run")
 		printed := regexp.MustCompile(`undone an earlier change: .*` + subject + ` `).MatchString(o.output)
 		switch mayUndo := o.unbased && !vital; {
 		case mayUndo && printed:
