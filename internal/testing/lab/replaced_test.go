@@ -2,7 +2,6 @@ package lab
 
 import (
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,7 +17,7 @@ type scratchLUN struct {
 
 // newScratchLUN gives each host its own device for a copy of a volume.
 func newScratchLUN(t *testing.T, p *toolPair, name string, of *Volume) *scratchLUN {
-	l := &scratchLUN{file: filepath.Join(rackDir, name+".img")}
+	l := &scratchLUN{file: volumeFile(name)}
 	must(t, exec.Command("cp", of.file, l.file).Run())
 	t.Cleanup(func() { l.remove(t) })
 	for _, h := range p.Hosts {

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -22,9 +23,15 @@ type Volume struct {
 	file string
 }
 
+var rackID = rand.Text()
+
+// volumeFile returns a path that no concurrent lab uses. The path identifies a loop device, and each host sees the
+// devices of all labs.
+func volumeFile(name string) string { return filepath.Join(rackDir, name+"-"+rackID+".img") }
+
 // AddVolume adds an empty disk of size bytes to the hosts, which must be off.
 func (l *Lab) AddVolume(ctx context.Context, name string, size int64) (*Volume, error) {
-	v := &Volume{Name: name, file: filepath.Join(rackDir, name+".img")}
+	v := &Volume{Name: name, file: volumeFile(name)}
 	if err := errors.Join(os.WriteFile(v.file, nil, 0o600), os.Truncate(v.file, size)); err != nil {
 		return nil, err
 	}
