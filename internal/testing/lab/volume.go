@@ -27,7 +27,7 @@ var rackID = rand.Text()
 
 // volumeFile returns a path that no concurrent lab uses. The path identifies a loop device, and each host sees the
 // devices of all labs.
-func volumeFile(name string) string { return filepath.Join(rackDir, name+"-"+rackID+".img") }
+func volumeFile(name string) string { return filepath.Join(rackDir, rackID+"-"+name+".img") }
 
 // AddVolume adds an empty disk of size bytes to the hosts, which must be off.
 func (l *Lab) AddVolume(ctx context.Context, name string, size int64) (*Volume, error) {
