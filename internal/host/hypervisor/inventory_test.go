@@ -189,12 +189,20 @@ func (h *hosts) missingObjects(t *testing.T, here *Host) {
 		{"ip link add brlan up type bridge; virsh 'net-autostart lan; net-start lan'", filtered, `network filter "outer" is not defined`},
 		{"virsh nwfilter-define filter.xml", filtered, `network filter "inner" is not defined`},
 		{"ip link del brlan", lan, "bridge brlan does not exist"},
-		{"", device("<graphics type='vnc' listen='" + targetAddr + "'/>"), "is not an address of the node"},
 		{"", device("<serial type='file'><source path='/none/log'/></serial>"), "log directory /none does not exist"},
 		{"", device("<tpm><backend type='emulator' version='2.0'><encryption secret='11111111-2222-3333-4444-000000000009'/></backend></tpm>"), "000000000009 is not defined"},
 	} {
 		sh(t, "cd %s\n%s", h.dir, tc.before)
 		wantPrediction(t, here, tc.definition, tc.want)
+	}
+	wantMovedDisplay(t, here, device("<graphics type='vnc' listen='"+targetAddr+"'/>"), "is not an address of the node")
+}
+
+// wantMovedDisplay requires only a warning, because cmand moves such a display before the start.
+func wantMovedDisplay(t *testing.T, h *Host, definition, want string) {
+	t.Helper()
+	if got := readinessOf(t, h, definition).Problems["vm:vm1"]; len(got) != 1 || got[0].Severity != cluster.Caution || !strings.Contains(got[0].Text, want) {
+		t.Errorf("problems are %+v; want the warning %q", got, want)
 	}
 }
 

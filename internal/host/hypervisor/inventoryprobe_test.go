@@ -31,7 +31,6 @@ func (h *hosts) hostReferences(t *testing.T, here *Host) {
 		tuned("<numatune><memory nodeset='63'/></numatune>"):                                                                     "NUMA node 63",
 		tuned("<memoryBacking><hugepages><page size='16384'/></hugepages></memoryBacking>"):                                      "huge page size 16384 KiB",
 		tuned("<sysinfo type='fwcfg'><entry name='opt/org.example/a' file='/none'/></sysinfo>"):                                  "fw_cfg file /none",
-		device("<graphics type='vnc' port='5977'/>"):                                                                             "TCP port 5977 is in use",
 		device("<serial type='tcp'><source mode='bind' host='0.0.0.0' service='5977'/></serial>"):                                "TCP port 5977 is in use",
 		device("<interface type='user'><rom file='/none'/></interface>"):                                                         "ROM file /none",
 		device("<serial type='pty'><log file='/none/log'/></serial>"):                                                            "log directory /none",
@@ -43,6 +42,7 @@ func (h *hosts) hostReferences(t *testing.T, here *Host) {
 	} {
 		wantPrediction(t, here, definition, want)
 	}
+	wantMovedDisplay(t, here, device("<graphics type='vnc' port='5977'/>"), "TCP port 5977 is in use")
 	sh(t, "truncate -s 1M %s/installed", h.dir)
 	for _, options := range []string{"debian11", "win10 --boot uefi --tpm default --graphics vnc --sound default --redirdev usb,type=pty"} {
 		definition := sh(t, "virt-install --connect '%s' --print-xml --import -n vm1 --memory 2048 --disk %s/installed --network user --osinfo %s 2>/dev/null", here.uri, h.dir, options)
