@@ -162,7 +162,7 @@ func staleRecords(p Proposal, c *conf.Config) (faults conf.Faults) {
 	return faults
 }
 
-// unmanagedDomains returns the names of the libvirt domains that are not in cluster.conf, and whether every
+// unmanagedDomains returns the names of the other nodes' libvirt domains that are not in cluster.conf, and whether every
 // node has reported its domains.
 func unmanagedDomains(st *cluster.Status) (names map[string]bool, complete bool) {
 	if st == nil {
@@ -170,6 +170,9 @@ func unmanagedDomains(st *cluster.Status) (names map[string]bool, complete bool)
 	}
 	names, complete = map[string]bool{}, true
 	for _, m := range st.Members {
+		if m.Local {
+			continue // its libvirt is queried, because a report can be seconds old
+		}
 		if m.Capacity == nil {
 			complete = complete && m.QuorumDevice
 			continue

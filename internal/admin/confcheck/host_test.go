@@ -18,8 +18,10 @@ func TestUndefinedVM(t *testing.T) {
 		t.Fatal(err)
 	}
 	next, _ := doc.Config()
-	members := []cluster.Member{{Capacity: &cluster.Capacity{Unmanaged: []cluster.Guest{{Name: "there"}}}}, {QuorumDevice: true}, {Name: "offline"}}
-	for count, want := range map[int]string{2: "vm:typo is not defined in libvirt on any node;", 3: "only if another node defines it"} {
+	reports := func(vm string) *cluster.Capacity { return &cluster.Capacity{Unmanaged: []cluster.Guest{{Name: vm}}} }
+	// This node has undefined the third VM since its last report.
+	members := []cluster.Member{{Local: true, Capacity: reports("typo")}, {Capacity: reports("there")}, {QuorumDevice: true}, {Name: "offline"}}
+	for count, want := range map[int]string{3: "vm:typo is not defined in libvirt on any node;", 4: "only if another node defines it"} {
 		got := h.undefined(t.Context(), Proposal{Next: doc, Status: &cluster.Status{Members: members[:count]}}, next, &conf.Config{})
 		if len(got) != 1 || !strings.Contains(got[0].Message, want) {
 			t.Errorf("%d members: %v; want only %q", count, got, want)
