@@ -112,8 +112,8 @@ func (p *site) restoreWithDD(t *testing.T, g *siteGuest) {
 // addStallingLUN is Lab.AddVolume for a volume on a file system of its own, which stallLUN can freeze.
 func addStallingLUN(t *testing.T, l *Lab, name string, size int64) *Volume {
 	dir := filepath.Join(rackDir, name)
-	script := `mkdir $0; truncate -s 256M $0.fs; mkfs.ext4 -q $0.fs; mount -o loop $0.fs $0; ln -s $0/lun $0.img`
-	if out, err := exec.Command("sh", "-ec", script, dir).CombinedOutput(); err != nil {
+	script := `mkdir $0; truncate -s 256M $0.fs; mkfs.ext4 -q $0.fs; mount -o loop $0.fs $0; ln -s $0/lun $1`
+	if out, err := exec.Command("sh", "-ec", script, dir, volumeFile(name)).CombinedOutput(); err != nil {
 		t.Fatalf("cannot make a file system for the LUN: %v: %s", err, out)
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
