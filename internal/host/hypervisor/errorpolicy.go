@@ -75,12 +75,20 @@ func (h *Host) pauseOnErrorsThere(ctx context.Context, here *conn, m cluster.VM,
 	p.PersistXMLSet, p.PersistXML = m.Defined, storedPolicy(texts.next, direct)
 	g.conditions = append(g.conditions, condition{subject: "the disks", decisive: true, check: func(ctx context.Context) error {
 		live, err := h.liveDefinition(ctx, here, m.Name)
-		if err == nil && !slices.Equal(domxml.DisksOf(live), domxml.DisksOf(before)) {
+		if err == nil && !slices.EqualFunc(domxml.DisksOf(live), domxml.DisksOf(before), sameDisk) {
 			return errors.New("a disk of the guest has changed")
 		}
 		return nil // libvirt reports the end of the guest itself
 	}})
 	return nil
+}
+
+// sameDisk ignores the format of an empty drive. libvirt keeps that of an ejected medium until a migration begins.
+func sameDisk(a, b cluster.VMDisk) bool {
+	if a.Source == "" {
+		a.Format = b.Format
+	}
+	return a == b
 }
 
 // keepErrorPolicy stores the default error policy in the definition, so that a start by another program has it too. After a

@@ -33,6 +33,11 @@ func TestOrdinaryOpenTray(t *testing.T) {
 	playFinding(t, "guest-opens-tray@web,restart@web,eject-cd@web,restart@web")
 }
 
+func TestOrdinaryEjectedCD(t *testing.T) {
+	prereq.Long(t)
+	playFinding(t, "attach-live@web,eject-cd@web,migrate@web")
+}
+
 func TestOrdinaryFullShare(t *testing.T) {
 	prereq.Long(t)
 	playFinding(t, "share-full@web,migrate@clone,share-full@clone")
