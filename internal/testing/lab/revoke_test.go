@@ -55,7 +55,6 @@ func TestFormerHostLosesItsAccess(t *testing.T) {
 	must(t, host3.PowerOn(t.Context()))
 	revoke("ccs --joinnode"+withBMCs(host3), "has joined", s.Hosts...)
 	kill()
-	run(t, s.host1, "sh", "-c", "echo absolutely | fence_ack_manual "+host3.ClusterName()) // its BMC is unproven
 	revoke("ccs --retirenode "+host3.ClusterName(), "Removed "+host3.ClusterName(), remaining...)
 	awaitWitness(t, chosenWitness, remaining...)
 	calls := run(t, s.host1, "cat", "/root/ipmitool.log") + run(t, s.host2, "cat", "/root/ipmitool.log")
