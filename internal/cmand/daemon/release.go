@@ -94,6 +94,9 @@ func (r *releaser) release(ctx context.Context, service string) (node string, er
 	if !s.State.Freezable() {
 		return "", fmt.Errorf("its state is %v; wait until it is started, or disable it", s.State)
 	}
+	if s.Discrepancy.Forgotten() {
+		return "", errors.New("libvirtd has forgotten the guest, so only the cluster can still stop it; first run clusvcadm -R " + service)
+	}
 	if s.State == cluster.Started {
 		node = st.NodeName(s.Owner, "node "+s.Owner.String())
 	}

@@ -14,6 +14,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/host/qemuproc"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
 )
@@ -59,13 +60,29 @@ func (h *Host) Guests(ctx context.Context) ([]cluster.Guest, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the sizes of the VMs: %w", err)
 		}
-		for _, g := range guests {
+		for _, g := range withForgotten(c, guests) {
 			if slices.Contains(h.at(g.Name), c) {
 				all = append(all, g)
 			}
 		}
 	}
 	return all, nil
+}
+
+// withForgotten counts each guest as running that has a QEMU, also if libvirtd calls it off or lacks it (I35).
+func withForgotten(c *conn, listed []cluster.Guest) []cluster.Guest {
+	if c.pidDir == "" {
+		return listed
+	}
+	guests := slices.Clone(listed)
+	for _, name := range qemuproc.Scan("").Names() {
+		if i := slices.IndexFunc(guests, func(g cluster.Guest) bool { return g.Name == name }); i >= 0 {
+			guests[i].Running = true
+		} else {
+			guests = append(guests, cluster.Guest{Name: name, Size: runningSize(c.pidDir, name), Running: true})
+		}
+	}
+	return guests
 }
 
 // updateGuests is the fallback when one locked domain blocks the listing of all domains. It queries each

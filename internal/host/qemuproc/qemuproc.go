@@ -47,6 +47,16 @@ func Scan(root string) Guests {
 	return g
 }
 
+// Names returns the guests whose PID files are locked.
+func (g Guests) Names() (names []string) {
+	for pid, name := range g.byPID {
+		if pid != 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // lockHolder returns the process that has locked a PID file, or 0. QEMU holds that lock until it exits. The number
 // in a stale file may belong to an unrelated process, which must not be killed.
 func lockHolder(path string) (pid int, locked bool) {

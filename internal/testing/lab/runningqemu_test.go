@@ -167,6 +167,13 @@ func TestForgottenGuest(t *testing.T) {
 		run(t, h, "clusvcadm", "-R", "vm:linux")
 		shell(t, h, "! grep vm:linux /var/log/cmand.log | grep 'forced power-off'")
 	})
+	p.step(t, "it starts on no other node after its removal from cluster.conf", func(t *testing.T) {
+		must(t, h.WriteFile("/root/vm1.xml", run(t, p.host2, "virsh", "dumpxml", "--inactive", "vm1"), 0o600))
+		forgetGuest(t, p.host2, "vm1")
+		shell(t, p.host2, "ccs --rmvm vm1 --activate")
+		time.Sleep(5 * time.Second) // the node measures its guests again
+		wantFailure(t, h, "virsh create /root/vm1.xml", "still runs on "+p.host2.ClusterName())
+	})
 }
 
 // TestAddedBesideACutOffHost adds a guest of a host during the wait for the watchdog of that host.
