@@ -155,7 +155,7 @@ func TestExplicitPathsComeFirst(t *testing.T) {
 		p.migrateTo(t, p.host2, p.guests[0])
 		shell(t, p.host1, detours)
 		must(t, p.host1.Cut(t.Context(), Public))
-		awaitMatch(t, p.host2, "migrations use SSH on a cluster link instead", "cmand", "doctor")
+		awaitMatch(t, p.host2, "migrations use SSH on a cluster link instead", "cmand", "doctor", "--local") // host1 would wait a minute for its BMC
 		run(t, p.host2, "clusvcadm", "-M", "vm:vm1", "-m", p.host1.ClusterName())
 		shell(t, p.host1, "! "+detours)
 		must(t, p.host1.Mend(t.Context(), Public))
