@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,9 +79,10 @@ func (h *Host) settle(s *switchover) {
 		if j.Handover == cluster.HandoverPending { // settleOnce aborts it
 			go (&job{conn: here, name: j.VM}).freeStuckCancel(ctx)
 		}
+		var ending time.Time
 		for noted, pause := "", h.limits.again/10; !h.isClosed(); pause = min(2*pause, h.limits.again) {
 			j.Handover = s.handover()
-			done, err := h.settleOnce(ctx, here, j)
+			done, err := h.settleOnce(ctx, here, j, &ending)
 			if done {
 				h.forgetSwitchover(s)
 				return
@@ -104,8 +106,8 @@ func (h *Host) forgetSwitchover(s *switchover) {
 	h.switchovers.Delete(s.journal.VM)
 }
 
-// settleOnce takes one step, and reports whether nothing is left to do.
-func (h *Host) settleOnce(ctx context.Context, here *conn, j switchoverJournal) (done bool, err error) {
+// settleOnce takes one step, and reports whether nothing is left to do. It sets `ending` at its first attempt to end the copy.
+func (h *Host) settleOnce(ctx context.Context, here *conn, j switchoverJournal, ending *time.Time) (done bool, err error) {
 	source, err := query(ctx, here, j.VM+"/leftover", withDomain(j.VM, func(d *libvirt.Domain) (sourceCopy, error) { return readSourceCopy(d, j) }))
 	if err != nil {
 		return isNoDomain(err), err
@@ -125,7 +127,8 @@ func (h *Host) settleOnce(ctx context.Context, here *conn, j switchoverJournal) 
 	case leftover == cluster.PauseCopy:
 		return false, act(ctx, here, h.limits.destroy, j.VM, (*libvirt.Domain).Suspend)
 	case leftover == cluster.EndCopy:
-		if err = h.endCopy(ctx, here, j.VM); err == nil {
+		*ending = cmp.Or(*ending, time.Now())
+		if err = h.endCopy(ctx, here, j.VM, time.Since(*ending) > h.limits.ask); err == nil {
 			h.note(j.VM, "ended the paused copy of an interrupted migration, because the target may have resumed the guest")
 		}
 		return false, err
@@ -160,7 +163,9 @@ func readSourceCopy(d *libvirt.Domain, j switchoverJournal) (c sourceCopy, err e
 //
 // libvirt has no call for that, but accepts the confirmation of a new migration. That migration fails at its invalid
 // URI, and the relay turns the cancellation into a confirmation. The definition stays, as after a failover.
-func (h *Host) endCopy(ctx context.Context, here *conn, name string) error {
+//
+// libvirt refuses that until it has noticed the end of the interrupted migration, so only the last attempt destroys the copy.
+func (h *Host) endCopy(ctx context.Context, here *conn, name string, last bool) error {
 	confirm := func(m message) error {
 		if m.is(rpcConfirm) {
 			m.clearCancelled()
@@ -182,6 +187,9 @@ func (h *Host) endCopy(ctx context.Context, here *conn, name string) error {
 	}
 	if m, _, err := here.lookup(ctx, name); err != nil || m.State != "paused" {
 		return err
+	}
+	if !last {
+		return cmp.Or(err, errors.New("the copy is still paused"))
 	}
 	h.note(name, fmt.Sprintf("destroying the paused copy of a migration, because libvirt has not ended it (%v); "+
 		"libvirt may give the images back to root, so check their owner if the guest gets I/O errors on the target", err))

@@ -134,12 +134,28 @@ func TestJournalAsALink(t *testing.T) {
 	}
 }
 
+// libvirt refuses a migration until it has noticed that the connection of the previous one is closed.
+func TestLeftoverIsNotDestroyedAfterOneRefusal(t *testing.T) {
+	p := newPair(t)
+	p.host.limits = defaultLimits
+	p.source.set("web", 3, 2, true)
+	p.onceAt("source: begin", 1, fails)
+	s := newSwitchover("", switchoverJournal{switchoverFormat, "web", p.host.uri, 1, cluster.HandoverSent})
+	p.host.switchovers.Store("web", s)
+	p.host.settle(s)
+	p.wantSettled(t, "web")
+	wantState(t, p.host, "web", "shut off")
+	if p.taken("source: destroy") > 0 || p.taken("source: begin") != 2 {
+		t.Errorf("steps: %q; want a second attempt instead of a destroy", p.steps())
+	}
+}
+
 func TestDestroyOfALeftoverIsLogged(t *testing.T) {
 	p, logged := newPair(t), ""
 	p.host.limits, p.host.socketDir = defaultLimits, "/dev/null/sockets"
 	p.host.note = func(_, text string) { logged += text }
 	p.source.set("web", 3, 2, true)
-	err := p.host.endCopy(t.Context(), p.host.all()[0], "web")
+	err := p.host.endCopy(t.Context(), p.host.all()[0], "web", true)
 	if err != nil || p.taken("source: destroy") != 1 || !strings.Contains(logged, "has not ended it (cannot create") {
 		t.Errorf("endCopy = %v, and logs %q; steps: %q", err, logged, p.steps())
 	}
