@@ -25,9 +25,24 @@ func TestSwitchoverOfAPairLosesAHost(t *testing.T) {
 	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, append([]migrationFault{shortLoss}, powerCuts...)...)
 }
 
-func TestSwitchoverLastingLoss(t *testing.T) {
+func TestSwitchoverLastingLossBeforeTheFinish(t *testing.T) {
 	prereq.Long(t)
-	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, allPhases, lastingLosses[0])
+	strikeWithLastingLoss(t, preparation, transfer, beforeFinish)
+}
+
+func TestSwitchoverLastingLossAtTheFinish(t *testing.T) {
+	prereq.Long(t)
+	strikeWithLastingLoss(t, finishOnWire, finishArrived)
+}
+
+func TestSwitchoverLastingLossAfterTheFinish(t *testing.T) {
+	prereq.Long(t)
+	strikeWithLastingLoss(t, resumed, afterReply)
+}
+
+// strikeWithLastingLoss takes almost four minutes for each phase, because the pair has the default outage_timeout.
+func strikeWithLastingLoss(t *testing.T, phases ...phase) {
+	newSwitchoverLab(t, rack(t, 2, programs(t)...), writer{}).strikeAll(t, phases, lastingLosses[0])
 }
 
 func TestSwitchoverOfThreeLosesTheSource(t *testing.T) {
@@ -55,9 +70,14 @@ func TestSwitchoverOnTheDirectPathLosesADaemon(t *testing.T) {
 	pairWithADirectPath(t).strikeAll(t, slices.Concat([]phase{transfer}, switchoverPhases), daemonFaults...)
 }
 
+func TestSwitchoverOnTheDirectPathLosesALink(t *testing.T) {
+	prereq.Long(t)
+	pairWithADirectPath(t).strikeAll(t, slices.Concat([]phase{transfer}, switchoverPhases), shortLoss, lastingLosses[0])
+}
+
 func TestSwitchoverOnTheDirectPathLosesAHost(t *testing.T) {
 	prereq.Long(t)
-	pairWithADirectPath(t).strikeAll(t, slices.Concat([]phase{transfer}, switchoverPhases), hostLosses...)
+	pairWithADirectPath(t).strikeAll(t, slices.Concat([]phase{transfer}, switchoverPhases), powerCuts...)
 }
 
 func TestSwitchoverToThePreviousReleaseLosesADaemon(t *testing.T) {
