@@ -130,7 +130,14 @@ func (p cablePair) playSingleFaults(t *testing.T) {
 		setAll(t, true, p.host1)
 		time.Sleep(4 * time.Second)
 		setAll(t, true, p.host2)
-		time.Sleep(20 * time.Second)
+		// host1 can return while the others still wait for host2. It may then take itself for the obstacle, and exit.
+		for range 20 {
+			time.Sleep(time.Second)
+			if len(p.host1.Processes(Named("cmand"))) == 0 {
+				t.Log("cmand has exited on host1, and is started again as systemd would")
+				p.startUnit(t, p.host1)
+			}
+		}
 	})
 	for _, program := range []string{"corosync", "cmand"} {
 		underLease(program+" crashes", func(t *testing.T) {
