@@ -40,7 +40,7 @@ func startHost(t *testing.T, q conf.QuorumDisk) *host {
 	return startHostIn(t, q, qdisk.Ring{Seq: 1, Members: qdisk.SetOf(1, 2)}, nil, standIn{})
 }
 
-func startHostIn(t *testing.T, q conf.QuorumDisk, ring qdisk.Ring, fault func() error, s standIn) *host {
+func startHostIn(t *testing.T, q conf.QuorumDisk, ring qdisk.Ring, fault func() error, s standIn, adjust ...func(*drivers)) *host {
 	h, boot := &host{requests: make(chan request), fault: fault}, time.Now().Add(-time.Hour)
 	q.Interval, q.Timeout, q.VoteTimeout, q.SyncTimeout, q.MinScore = time.Second, 4*time.Second, 10*time.Second, 10*time.Second, 1
 	rings := make(chan qdisk.Ring, 1)
@@ -71,6 +71,9 @@ func startHostIn(t *testing.T, q conf.QuorumDisk, ring qdisk.Ring, fault func() 
 			return b
 		},
 	})
+	for _, change := range adjust {
+		change(&l.drivers)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() {
