@@ -196,7 +196,7 @@ func (s *Sim) checkStopped(w *request) {
 func (s *Sim) rememberSetting(acknowledged map[string]mark, p *process, w *request) {
 	listed := p.core.Conf().Service(w.service) != nil // an update may have removed it meanwhile
 	if listed && !w.forgotten && !s.requests.overtaken(w) {
-		acknowledged[w.service] = mark{p.core.Applied()}
+		acknowledged[w.service] = mark{applied: p.core.Applied()}
 	}
 }
 

@@ -153,7 +153,7 @@ func (s *Sim) timed() {
 	stalled := slices.ContainsFunc(s.hosts, func(h *host) bool {
 		return h.proc != nil && h.proc.stalledUntil > s.now-brief || h.slow > 1000
 	})
-	stalled = stalled || s.now-s.openUntil < brief && s.openUntil > 0
+	stalled = stalled || s.now-s.openUntil < brief && s.openUntil > 0 || s.awaitingVerdict
 	stalled = stalled || p != nil && p.h.hangs > 0 && s.now-p.h.hangs < brief // its corosync delivers nothing
 	if p == nil || p.manager == nil || stalled || p.manager != s.paced.manager || p.viewAt > s.paced.at {
 		s.paced = pace{}
