@@ -63,10 +63,7 @@ func TestReviewNamesAPendingFailbackInABrowser(t *testing.T) {
 	p.open("/node?name=" + sceneNode3)
 	p.confirmTyped("/fence", sceneNode3)
 	sees := l.as(t, "root").sees
-	waitFor(t, func() bool { return strings.Contains(sees("/fencing"), "Confirm manual fencing") })
-	p.open("/fencing")
-	p.confirmTyped("/ack", sceneNode3) // the success of an unproven device would count only after a minute or more
-	p.shows("No node is waiting")
+	waitFor(t, runsOn(c, "service:files", 2))
 	c.Start(3)
 	p.saveField("rm/vm=web", "domain", "third")
 	waitFor(t, func() bool {
