@@ -20,19 +20,53 @@ var (
 	largeBounds = []bound{
 		{name: "two", nodes: 2, moves: 3, gaps: bothGaps},
 		{name: "three", nodes: 3, moves: 2, gaps: bothGaps},
-		{name: "four-moves", nodes: 2, moves: 4, gaps: []int64{longGap}, quorums: []string{"quorum disk", "arbiter", "witness"}},
-		{name: "crash-two", nodes: 2, moves: 2, gaps: []int64{shortGap}, crashes: 2, quorums: []string{"quorum disk", "arbiter", "two_node wait", "witness"}},
-		{name: "crash-plain", nodes: 2, moves: 1, gaps: []int64{shortGap}, crashes: 1, quorums: []string{"majority", "two_node"}},
-		{name: "crash-three", nodes: 3, moves: 1, gaps: []int64{shortGap}, crashes: 1},
 	}
 )
 
 // TestShortSchedules checks the invariants in all schedules within some bounds. -from sets the seed,
 // which decides how long things take.
 func TestShortSchedules(t *testing.T) {
+	enumerateAll(t, prereq.ByTier(smallBounds, largeBounds)...)
+}
+
+func TestFourMoves(t *testing.T) {
+	prereq.Long(t)
+	enumerateAll(t, fourMoves("quorum disk", "arbiter"))
+}
+
+func TestFourMovesWithAWitness(t *testing.T) {
+	prereq.Long(t)
+	enumerateAll(t, fourMoves("witness"))
+}
+
+func TestCrashesOfTwo(t *testing.T) {
+	prereq.Long(t)
+	enumerateAll(t, crashesOfTwo("quorum disk", "arbiter", "two_node wait"),
+		bound{name: "crash-plain", nodes: 2, moves: 1, gaps: []int64{shortGap}, crashes: 1, quorums: []string{"majority", "two_node"}})
+}
+
+func TestCrashesWithAWitness(t *testing.T) {
+	prereq.Long(t)
+	enumerateAll(t, crashesOfTwo("witness"))
+}
+
+func TestCrashesOfThree(t *testing.T) {
+	prereq.Long(t)
+	enumerateAll(t, bound{name: "crash-three", nodes: 3, moves: 1, gaps: []int64{shortGap}, crashes: 1})
+}
+
+func fourMoves(quorums ...string) bound {
+	return bound{name: "four-moves", nodes: 2, moves: 4, gaps: []int64{longGap}, quorums: quorums}
+}
+
+func crashesOfTwo(quorums ...string) bound {
+	return bound{name: "crash-two", nodes: 2, moves: 2, gaps: []int64{shortGap}, crashes: 2, quorums: quorums}
+}
+
+func enumerateAll(t *testing.T, bounds ...bound) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	c := newCampaign()
-	for _, b := range prereq.ByTier(smallBounds, largeBounds) {
+	for _, b := range bounds {
 		for _, root := range b.roots(*from) {
 			t.Run(b.name+"/"+root.set.quorumKind(), func(t *testing.T) { c.enumerate(t, root) })
 		}

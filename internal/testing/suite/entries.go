@@ -90,8 +90,9 @@ func testEntry(f goFunc) entry {
 		setup: append([]string{"make -s deps-long", "make -s packages"}, platformSetup(f.name)...),
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=4h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
-		heavy:   strings.HasPrefix(f.name, "TestStorage") || strings.HasPrefix(f.name, "TestMirror"),
-		alone:   f.name == "TestWatchdogDrivers", // The clocks of its emulated hosts cannot be slowed.
+		heavy: strings.HasPrefix(f.name, "TestStorage") || strings.HasPrefix(f.name, "TestMirror"),
+		// The simulation uses every core. The clocks of the emulated hosts of TestWatchdogDrivers cannot be slowed.
+		alone:   f.dir == simDir || f.name == "TestWatchdogDrivers",
 		random:  f.dir == labDir && soakTests.MatchString(f.name),
 		rotates: f.dir == labDir && strings.HasPrefix(f.name, "TestDeafWith"),
 		skip:    "--- SKIP: " + f.name + " ",
