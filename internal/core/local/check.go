@@ -203,7 +203,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	if end.Err == nil && (end.Health.OK || end.Health.ProgramFailed) {
 		c.reportFault(a.Service, t.records[a.Service].Op, end.Health)
 	}
-	if fault := c.replica.Manager().Fault(a.Service); end.Err != nil && (fault.OfRequests() || fault == cluster.FaultHung) {
+	if end.Err != nil && mayEndUnseen(c.replica.Manager().Fault(a.Service)) {
 		c.reportFault(a.Service, t.records[a.Service].Op, cluster.Health{}) // the guest may work again
 	}
 	output, text := c.checks.logged[a.Service], cmp.Or(end.Health.Discrepancy.Detail, end.Health.Detail)
@@ -228,6 +228,9 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	}
 	c.checks.logged[a.Service] = text
 }
+
+// mayEndUnseen reports whether a fault counts only while checks confirm it.
+func mayEndUnseen(fault cluster.Fault) bool { return fault.OfRequests() || fault == cluster.FaultHung }
 
 // toleratesFailure records a failure of a VM's status_program, unless __max_failures has been reached.
 func (c *Core) toleratesFailure(service string) bool {

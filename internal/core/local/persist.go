@@ -110,9 +110,28 @@ func (c *Core) stepAside() {
 		return
 	}
 	c.deferred = slices.DeleteFunc(c.deferred, isEviction) // its victim may have rejoined by the repair
+	c.multicastAtOnce(ev)
+}
+
+// withdrawFaults takes back the reports of faults that may end by themselves. This node checks no guest until it can
+// write again, and the other members would fence it for a guest that has long recovered.
+func (c *Core) withdrawFaults() {
+	m := c.replica.Manager()
+	if m == nil || !c.InStep() {
+		return
+	}
+	for _, name := range m.Names() {
+		if record, _ := m.Ownership(name); record.Started && record.Owner == c.local && mayEndUnseen(m.Fault(name)) {
+			c.multicastAtOnce(rgmanager.Impaired{Node: c.local, Service: name, Op: record.Op})
+		}
+	}
+}
+
+// multicastAtOnce sends an event without waiting for the disk.
+func (c *Core) multicastAtOnce(ev rgmanager.Event) {
 	if m, err := c.replica.Event(ev); err == nil {
 		m.Beat = c.timestamp()
-		c.emit(Send{Data: c.encode(m)}) // it does not wait like other events
+		c.emit(Send{Data: c.encode(m)})
 	}
 }
 
