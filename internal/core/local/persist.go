@@ -113,18 +113,19 @@ func (c *Core) stepAside() {
 	c.multicastAtOnce(ev)
 }
 
-// withdrawFaults takes back the reports of faults that may end by themselves. This node checks no guest until it can
-// write again, and the other members would fence it for a guest that has long recovered.
-func (c *Core) withdrawFaults() {
+// followFaults continues the checks of the guests whose fault may end by itself, while all other checks wait for the
+// disk. The other members would otherwise fence this node for a guest that has long recovered.
+func (c *Core) followFaults() {
 	m := c.replica.Manager()
 	if m == nil || !c.InStep() {
 		return
 	}
 	for _, name := range m.Names() {
-		if record, _ := m.Ownership(name); record.Started && record.Owner == c.local && mayEndUnseen(m.Fault(name)) {
-			c.multicastAtOnce(rgmanager.Impaired{Node: c.local, Service: name, Op: record.Op})
+		if _, due := c.check(name); due && mayEndUnseen(m.Fault(name)) && !slices.Contains(c.checks.due, name) {
+			c.checks.due = append(c.checks.due, name)
 		}
 	}
+	c.checkNext()
 }
 
 // multicastAtOnce sends an event without waiting for the disk.
