@@ -12,7 +12,7 @@ import (
 )
 
 // Persist is the task that writes cluster.conf and then the record of a new quorum. These files determine
-// which nodes may form a cluster later. This node sends no event or reply until both are on disk.
+// which nodes may form a cluster later. Events and replies wait until both are on disk; see Core.multicastAtOnce.
 //
 // The daemon retries a failed write for two minutes, while its services keep running. A full disk does not
 // prevent writing the record, which needs no new space, and rarely prevents writing cluster.conf. If the
