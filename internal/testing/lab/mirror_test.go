@@ -246,10 +246,12 @@ func (r *mirrorRig) bootAlone(t *testing.T, h *Host) {
 	r.wantWaiting(t, h, "may be old")
 }
 
+// continueAlone also ends the wait that follows fence_node, because the BMCs of these hosts are unproven.
 func (r *mirrorRig) continueAlone(t *testing.T, h *Host) {
 	r.await(t, h, "cman_tool expected -e 1")
 	r.await(t, h, "clustat -Q")
 	r.sh(t, h, "fence_node "+r.other(h).FQDN())
+	r.sh(t, h, "if ! said=$(echo absolutely | fence_ack_manual "+r.other(h).FQDN()+` 2>&1); then echo "$said" | grep 'is not waiting to be fenced'; fi`)
 }
 
 func (r *mirrorRig) bootOldHostFirst(t *testing.T) {
