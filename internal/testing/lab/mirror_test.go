@@ -246,7 +246,7 @@ func (r *mirrorRig) bootAlone(t *testing.T, h *Host) {
 	r.wantWaiting(t, h, "may be old")
 }
 
-// continueAlone also ends the wait that follows fence_node, because the BMCs of these hosts are unproven.
+// continueAlone also ends the wait that follows fence_node, because a host that starts alone has no proof of the other's BMC.
 func (r *mirrorRig) continueAlone(t *testing.T, h *Host) {
 	r.await(t, h, "cman_tool expected -e 1")
 	r.await(t, h, "clustat -Q")

@@ -3,6 +3,7 @@ package lab
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -10,29 +11,75 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestMirrorGuide follows docs/mirror.md, and makes the slips that the product must explain.
-func TestMirrorGuide(t *testing.T) {
-	prereq.Long(t)
+// mirrorGuideParts returns docs/mirror.md in four parts: the set-up, the failover, the repairs and the restore.
+func mirrorGuideParts(t *testing.T) []string {
+	parts := regexp.MustCompile(`\n## (5\. Prove the failover|Grow a disk|Restore a backup)\n`).Split(manualPage(t, "mirror.md"), -1)
+	if len(parts) != 4 {
+		t.Fatalf("docs/mirror.md has %d of the 3 headings that divide it", len(parts)-1)
+	}
+	return parts
+}
+
+// followMirrorGuide follows the set-up, after which web and db run on host1.
+func followMirrorGuide(t *testing.T) *mirrorRig {
 	r := newCabledMirrorRig(t)
 	r.both(t, "modprobe nfsv4")
-	var newest ack
-	r.follow(t, manualPage(t, "mirror.md"), map[string]func(){
+	r.follow(t, mirrorGuideParts(t)[0], map[string]func(){
 		"both# lvcreate -n web": func() { r.sh(t, r.host1, restToken); r.sh(t, r.Hosts[2], "sync") },
 		"host1# drbdadm primary web": func() {
 			r.sh(t, r.host1, "qemu-img convert -O qcow2 /srv/guest.img web.qcow2; echo '"+counterXML("web", "/dev/drbd0", false)+"' >web.xml")
 		},
-		"host1# ccs --addvm db":     func() { r.startOnLocalDisk(t) },
+		"host1# ccs --addvm db": func() { r.startOnLocalDisk(t) },
+	})
+	return r
+}
+
+// wantBoots judges a guest, and checks how often it has booted.
+func (r *mirrorRig) wantBoots(t *testing.T, vm string, want uint32) {
+	t.Helper()
+	if r.judge(t, vm); r.last(vm).boot != want {
+		t.Errorf("%s has booted %d times; want %d", vm, r.last(vm).boot, want)
+	}
+}
+
+func TestMirrorGuideFailover(t *testing.T) {
+	prereq.Long(t)
+	r := followMirrorGuide(t)
+	r.follow(t, mirrorGuideParts(t)[1], map[string]func(){
 		"host1# drbdadm dstate web": func() { r.pullCord(t) },
 		"host2# clustat --check":    func() { r.host2.SetSwitch(Switch{}); r.switchOn(t, r.host2) },
-		"both# lvextend":            func() { r.splitInMaintenance(t); r.bootWithoutWitness(t) },
-		"host2# vgcreate":           func() { r.replaceDisk(t, ""); r.misjudgeVolume(t) },
+	})
+	r.splitInMaintenance(t)
+	r.bootWithoutWitness(t)
+	r.wantBoots(t, "web", 3) // after the cord, and after the blackout
+	r.wantBoots(t, "db", 2)
+}
+
+// TestMirrorGuideRepairs also makes the slips that the product must explain.
+func TestMirrorGuideRepairs(t *testing.T) {
+	prereq.Long(t)
+	r := followMirrorGuide(t)
+	r.follow(t, mirrorGuideParts(t)[2], map[string]func(){
+		"host2# vgcreate": func() { r.replaceDisk(t, ""); r.misjudgeVolume(t) },
 		"host2# lvcreate": func() {
 			r.replaceDisk(t, "rm -rf /etc/cluster/* /var/lib/cmand /etc/drbd.d/*.res /etc/libvirt/qemu/*.xml "+enabledFile)
 			r.sh(t, r.host2, "vgcreate vms "+SharedDisk)
 		},
+	})
+	r.migrate(t, "web", r.host2)
+	r.wantOn(t, r.host2, "web")
+	r.wantBoots(t, "web", 1)
+	r.wantBoots(t, "db", 1)
+}
+
+func TestMirrorGuideRestore(t *testing.T) {
+	prereq.Long(t)
+	r := followMirrorGuide(t)
+	var newest ack
+	r.follow(t, mirrorGuideParts(t)[3], map[string]func(){
 		"host1# clusvcadm --shutdown vm:web": func() { r.backUp(t) },
 		"host1# qemu-img convert -n -t none -O raw /backup": func() {
-			r.judge(t, "web")
+			r.wantBoots(t, "web", 1)
 			newest = r.last("web")
 			for _, h := range r.pair {
 				r.check(t, os.Truncate(filepath.Join(h.Logs(), "web.acks"), 0))
@@ -48,9 +95,8 @@ func TestMirrorGuide(t *testing.T) {
 			}
 		},
 	})
-	if r.judge(t, "web", "db"); newest.boot != 3 || r.last("db").boot != 2 {
-		t.Errorf("web has booted %d times, and db %d times; want one restart after the blackout, and one of web after the cord", newest.boot, r.last("db").boot)
-	}
+	r.judge(t, "web")
+	r.wantBoots(t, "db", 1)
 	r.release(t)
 }
 
@@ -86,11 +132,6 @@ func (r *mirrorRig) bootWithoutWitness(t *testing.T) {
 	r.writes(t, "db")
 	r.switchOn(t, r.Hosts[2])
 	r.awaitOrder(t, "web", "db")
-	for _, vm := range []string{"web", "db"} {
-		if r.last(vm).host != r.host1 {
-			r.migrate(t, vm, r.host1)
-		}
-	}
 }
 
 // misjudgeVolume offers a replacement that lacks the last extension, and then a whole disk.
@@ -119,12 +160,18 @@ func (r *mirrorRig) release(t *testing.T) {
 func (r *mirrorRig) pullCord(t *testing.T) {
 	r.wantOn(t, r.host2, "web")
 	r.both(t, "sync")
+	for _, h := range r.pair {
+		r.await(t, h, shortLeaseInForce)
+	}
 	r.pullCordOf(t, r.host2)
 	began := time.Now()
 	r.wantOn(t, r.host1, "db")
 	t.Logf("db has continued after %.0f s of the hosts' clocks", r.hostSeconds(time.Since(began)))
 	r.wantOn(t, r.host1, "web")
-	t.Logf("web has restarted after %.0f s of the hosts' clocks", r.hostSeconds(time.Since(began)))
+	took := r.hostSeconds(time.Since(began))
+	if t.Logf("web has restarted after %.0f s of the hosts' clocks", took); took > 180 {
+		t.Error("web has waited for the outage_timeout of 180 s despite the short lease")
+	}
 }
 
 // replaceDisk shuts host2 down, runs a last script there, and boots it with a blank disk.

@@ -96,7 +96,7 @@ func (h *Host) startQEMU(ctx context.Context) error {
 	}
 	args := []string{
 		"-name", h.Name, "-nodefaults", "-machine", "pc", "-m", "1024", "-display", "none", "-device", "virtio-rng-pci",
-		"-accel", "tcg,tb-size=512", "-cpu", "Nehalem", "-device", "i6300esb",
+		"-accel", "tcg,tb-size=512", "-cpu", "Nehalem,hypervisor=off", "-device", "i6300esb", // see hideHypervisor
 		"-kernel", hostKernelDir + "/vmlinux", "-initrd", hostKernelDir + "/initrd", "-append", hostKernelOptions + h.lab.clock.kernelOption(),
 		"-virtfs", export + "root,path=" + root, "-virtfs", export + "log,path=" + h.Logs(),
 		"-virtfs", export + "capabilities,path=" + qemuCapabilities, "-rtc", h.lab.clock.rtc(),
