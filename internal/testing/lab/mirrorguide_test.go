@@ -81,9 +81,7 @@ func TestMirrorGuideRestore(t *testing.T) {
 		"host1# qemu-img convert -n -t none -O raw /backup": func() {
 			r.wantBoots(t, "web", 1)
 			newest = r.last("web")
-			for _, h := range r.pair {
-				r.check(t, os.Truncate(filepath.Join(h.Logs(), "web.acks"), 0))
-			}
+			r.check(t, os.Truncate(filepath.Join(r.host1.Logs(), "web.acks"), 0))
 		},
 		"host1# clusvcadm --shutdown vm:web &&": func() {
 			if restored := r.writes(t, "web"); restored.count > newest.count {
