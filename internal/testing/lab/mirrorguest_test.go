@@ -86,6 +86,14 @@ func (r *mirrorRig) writes(t testing.TB, vm string) ack {
 	return r.last(vm)
 }
 
+// wantBoots judges a guest, and checks how often it has booted.
+func (r *mirrorRig) wantBoots(t *testing.T, vm string, want uint32) {
+	t.Helper()
+	if r.judge(t, vm); r.last(vm).boot != want {
+		t.Errorf("%s has booted %d times; want %d", vm, r.last(vm).boot, want)
+	}
+}
+
 // judge fails if a guest has lost an acknowledged write, or has written from two hosts, or if DRBD has seen a split brain.
 func (r *mirrorRig) judge(t testing.TB, vms ...string) {
 	t.Helper()

@@ -34,14 +34,6 @@ func followMirrorGuide(t *testing.T) *mirrorRig {
 	return r
 }
 
-// wantBoots judges a guest, and checks how often it has booted.
-func (r *mirrorRig) wantBoots(t *testing.T, vm string, want uint32) {
-	t.Helper()
-	if r.judge(t, vm); r.last(vm).boot != want {
-		t.Errorf("%s has booted %d times; want %d", vm, r.last(vm).boot, want)
-	}
-}
-
 func TestMirrorGuideFailover(t *testing.T) {
 	prereq.Long(t)
 	r := followMirrorGuide(t)

@@ -92,9 +92,7 @@ func TestMirrorFromPacemaker(t *testing.T) {
 		crm_simulate --run --xml-file preview.xml | sed -n '/Transition Summary/,$p'`))
 	r.sh(t, r.host1, "crm_attribute --name maintenance-mode --update false && crm_resource --wait")
 	r.wantOn(t, r.host1, "web")
-	if r.judge(t, "web"); r.last("web").boot != 1 {
-		t.Error("web has restarted")
-	}
+	r.wantBoots(t, "web", 1)
 }
 
 // sidesOfDiff returns the file that the diff in a text changes, and the result.

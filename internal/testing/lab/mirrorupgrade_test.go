@@ -29,9 +29,7 @@ func TestMirrorUpgrade(t *testing.T) {
 	replace(r.host1, "older")
 	replace(r.host1, "newer")
 	for _, vm := range guests {
-		if r.last(vm).boot != 1 {
-			t.Errorf("%s has restarted", vm)
-		}
+		r.wantBoots(t, vm, 1)
 	}
 	r.outlive(t, 40, func() { r.pullCordOf(t, r.host2) })
 	r.judge(t, guests...)
